@@ -6,6 +6,7 @@
 mod amendments;
 mod attributes;
 mod compaction;
+mod deletions;
 mod descriptions;
 mod environments;
 mod grpc;
@@ -130,6 +131,7 @@ fn golden_heads_and_refs() {
         transition: TransitionId::parse("t-1").unwrap(),
         status: Status::parse("in_review").unwrap(),
         posted_since: None,
+        run_start: None,
     };
     let projection = Projection {
         seen: Some(stamp(2)),

@@ -90,6 +90,7 @@ async fn start(mut options: NodeOptions, mut platform: Platform) -> Result<Runni
     let (cluster, cluster_tasks) = joining.await?.unzip();
     begin_run_if_alone(&projections, cluster.as_ref(), random.draw()).await;
     let lacks_peer_port = cluster.is_none() && is_of_cluster(&projections)?;
+    begin_upgrade(&projections, cluster.is_none() && !lacks_peer_port).await;
 
     let alone = Peers::alone(projections.identity().node, &options.region, &clock, lacks_peer_port);
     let peers = cluster.as_ref().map_or(alone, Peers::Members);
@@ -252,12 +253,22 @@ fn open_store(
     random: &SplitMix64,
 ) -> Result<(Projections, WriterTask), StartError> {
     let fresh = StoredIdentity { node: NodeId::new(random.draw()), incarnation: random.draw() };
-    format::label_current(&*platform.engine, fresh)?;
+    format::label_previous(&*platform.engine, fresh)?;
     if platform.is_restored {
         Projections::set_restored(&*platform.engine, fresh)?;
     }
     let (projections, writer) = Projections::open(Arc::clone(&platform.engine), fresh, options)?;
     Ok((projections, WriterTask::spawn(writer, platform.writing.clone()).map_err(StartError::Thread)?))
+}
+
+/// Upgrades the store if that is due, so that the first reads have the corrected ages. A large store goes on in the background.
+async fn begin_upgrade(projections: &Projections, has_no_cluster: bool) {
+    const TIME_MAX: Duration = Duration::from_secs(5);
+    if has_no_cluster {
+        projections.allow_upgrade_if(|| true);
+    }
+    // The background task tries again, and logs a failure.
+    let _ = timeout(TIME_MAX, projections.upgrade()).await;
 }
 
 /// Members notice an earlier copy of each other's disks. A node alone leaves that to its readers.
@@ -359,6 +370,7 @@ fn store_options(options: &ProjectionOptions, platform: &Platform, clock: &NodeC
         head_cache_bytes: options.head_cache_bytes,
         tenant_facts_max: options.tenant_transitions_max,
         tenant_bytes_max: options.tenant_bytes_max,
+        retention: options.retention,
         reserve_bytes: options.reserve_bytes,
         group_writes_max: if options.has_small_batches { SMALL_GROUP_WRITES } else { Options::GROUP_WRITES_USUAL },
         wall_clock: clock.as_wall_clock(),

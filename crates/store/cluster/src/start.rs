@@ -32,7 +32,7 @@ use crate::members::failure_detector::{self, INPUTS_MAX};
 use crate::members::rivals::Rivals;
 use crate::members::roster::{FormerMembers, Roster};
 use crate::members::roster_sync::{ROSTER_NOTE, Snapshot};
-use crate::members::{clock_fence, lost_members, probing, reconnecting, removals, roster_sync};
+use crate::members::{clock_fence, lost_members, probing, reconnecting, removals, roster_sync, versions};
 use crate::net::certificate_reload;
 use crate::net::security::{Dialer, Network};
 use crate::net::transport::Listener;
@@ -106,6 +106,7 @@ pub(crate) async fn start(
         small_files: DiskTurns::default(),
     });
     resume(&context, kept.joined, kept.has_left)?;
+    versions::allow_upgrade_of_store(&context);
     context.projections.finish_agreed_purge().await?;
     let snapshot = Snapshot::of(&context);
     roster_sync::store(&context).await?;

@@ -224,6 +224,18 @@ bugs! {
     /// A full roster ignores a departure that is new to it. Breaks *followed*.
     /// Needs a full roster, and a member that joins and leaves while another is cut off.
     DepartureDropped = "departure-dropped",
+    /// A late post of another status does not shorten the age of a repeated one. Breaks *merged* and *converge*.
+    /// Needs a status that is repeated, and another one between the repeats that reaches some node after them.
+    LateStatusKeepsAge = "late-status-keeps-age",
+    /// An undo of one deletion takes back all others before it. Breaks *deleted* and *converge*.
+    /// Needs two deletions of one artifact, of which only one is undone.
+    UndoCoversOtherDeletions = "undo-covers-other-deletions",
+    /// A remainder lacks the names of its erased fields. Breaks *erased*.
+    /// Needs an erased transition that is purged, and a full copy that returns when its artifact is back.
+    RemainderLosesErasures = "remainder-loses-erasures",
+    /// A purge leaves undone and erased transitions as they are. Breaks *purged*.
+    /// Needs such a transition in an artifact that stays deleted for twice the retention.
+    PurgeKeepsValues = "purge-keeps-values",
 }
 
 impl fmt::Display for Bug {

@@ -5,15 +5,16 @@
 //!
 //! 1. The facts of one transition id are one transition. Its *effective* stamp is the smallest, and its [`Place`] the earliest: the
 //!    writer's `occurred_at`, or else that stamp ([`Fact::join`]).
-//! 2. The transition with the greatest place gives the status. A callback has no status, and takes no part. The title, the URL, each
+//! 2. The transition with the greatest place gives the status, and the first of its repeats the age ([`Winner`]). The title, the URL, each
 //!    attribute and the mark of each ref come from the transition with the greatest place that names them ([`Registers`]).
 //! 3. Of one ref, `resolved` beats `pending`; of two resolved, the greater effective stamp wins ([`RefState`]).
-//! 4. A tombstone hides every transition with an earlier place, whenever either arrives.
+//! 4. The latest deletion hides every transition with an earlier place, whenever either arrives.
 //! 5. The token carries the greatest stamp ever seen for the artifact, superseded retries included ([`Token`]).
 //! 6. Of two contents under one transition id, that of the smaller effective stamp stands. Contents that differ only in how far their
 //!    refs are resolved are no conflict: they merge ([`Transition::merge`]). One id in two artifacts is two transitions ([`IdScope`]).
 //! 7. An undone fact takes no part in rules 2 to 4, and an erased field is as if it had never been posted ([`Amendments`]).
 
+mod age;
 mod amendments;
 mod artifact_limits;
 mod attribute;
@@ -24,6 +25,7 @@ mod field;
 mod fingerprint;
 mod fold;
 mod group;
+mod history;
 mod invalid;
 mod judge;
 mod key;
@@ -46,6 +48,7 @@ mod submission;
 mod token;
 mod transition;
 
+pub use age::{Gap, RunStart, Winner};
 pub use amendments::{Amendments, Signature, UndoMark};
 pub use artifact_limits::{Limits, REMEMBERED_NAMES_MAX};
 pub use attribute::{
@@ -57,18 +60,19 @@ pub use explain::{DecidedRef, Decider, Explanation, Why, explain};
 pub use fact::{Body, Fact, IdScope, Joined, Provenance};
 pub use field::{Field, NotAField};
 pub use fingerprint::{FactHash, Fingerprint};
-pub use fold::{History, Merge, Merged, Projection, Winner};
+pub use fold::{Fold, Merge, Merged, Projection};
 pub use group::{REMOVED, status_group};
+pub use history::History;
 pub use invalid::{Invalid, PRODUCED_REFS_MAX, REFS_TEXT_BYTES_MAX, Rule};
 pub use judge::{Refusal, Verdict, judge};
 pub use key::FactKey;
 pub use mentions::Mentions;
 pub use metadata::{Metadata, REF_MARKS_MAX, RefMark};
 pub use number::{LosesDigits, Number};
-pub use past::DeletionThen;
+pub use past::ForgottenDeletions;
 pub use place::Place;
 pub use produced_refs::{RefKey, RefRows, RefState, RefsDigest, Resolution};
-pub use purging::{Horizon, purge_until};
+pub use purging::{Horizon, Purge, PurgeCheck, purge_until};
 pub use registers::{Placed, Registers};
 pub use repair::{Effect, Erasure, Repair};
 pub use repeats::Repeats;

@@ -14,7 +14,6 @@ pub mod memory;
 pub mod redb;
 mod reopening;
 pub mod sled;
-pub(crate) mod write_behind;
 
 #[cfg(test)]
 mod conformance;

@@ -4,7 +4,7 @@
 //! 4 may hold heads, log rows and locations of record version 1: `wire` reads both.
 //!
 //! Each of the formats 5 to 8 may hold one more version of records, from 3 to 6. They need no migration, only the new number: see
-//! [`label_current`].
+//! [`label_previous`]. Format 9 may hold version 7, and has other ages and quotas: see [`Projections::upgrade`](crate::projection::Projections::upgrade).
 
 use plimsoll_wire::record::RecordError;
 use plimsoll_wire::record::v1::{self, StoredIdentity};
@@ -17,11 +17,11 @@ use crate::projection::layout;
 /// The oldest format that this version opens.
 pub const OLDEST: u64 = 4;
 
-/// The format that this version writes.
-pub const CURRENT: u64 = 8;
+/// The format of the previous release. A store keeps it for as long as a member may run that release.
+pub const PREVIOUS: u64 = 8;
 
-/// The oldest release that can read [`CURRENT`], and so the oldest to which a node can go back.
-pub const FIRST_RELEASE_WITH_CURRENT: &str = "0.1.9";
+/// The format of a store that is upgraded.
+pub const CURRENT: u64 = 9;
 
 /// The format of a data directory that this version can read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -61,6 +61,18 @@ impl From<RecordError> for FormatError {
 }
 
 impl Format {
+    pub(crate) const CURRENT: Self = Self(CURRENT);
+
+    /// The oldest release that can read a store which a node has labelled, and so the oldest to which that node can go back.
+    pub const fn oldest_release(self) -> &'static str {
+        if self.0 < CURRENT { "0.1.9" } else { "0.2.0" }
+    }
+
+    pub(crate) fn announce(self) {
+        let release = self.oldest_release();
+        tracing::info!("the data directory now has format {}, which needs release {release} or later", self.0);
+    }
+
     pub const fn number(self) -> u64 {
         self.0
     }
@@ -68,6 +80,14 @@ impl Format {
 
 /// Reads the format and the identity of an engine; an empty one is labelled with `fresh` and [`CURRENT`].
 pub(crate) fn open(engine: &dyn Engine, fresh: StoredIdentity) -> Result<(Format, StoredIdentity), FormatError> {
+    open_or_label(engine, fresh, CURRENT)
+}
+
+fn open_or_label(
+    engine: &dyn Engine,
+    fresh: StoredIdentity,
+    label: u64,
+) -> Result<(Format, StoredIdentity), FormatError> {
     let format = engine.get(Table::Meta, layout::FORMAT)?;
     let identity = engine.get(Table::Meta, layout::IDENTITY)?;
     match (format, identity) {
@@ -76,29 +96,27 @@ pub(crate) fn open(engine: &dyn Engine, fresh: StoredIdentity) -> Result<(Format
         }
         (None, None) if is_empty(engine)? => {
             let mut batch = Batch::default();
-            batch.put(Table::Meta, layout::FORMAT.to_vec(), v1::encode_number(CURRENT));
+            batch.put(Table::Meta, layout::FORMAT.to_vec(), v1::encode_number(label));
             batch.put(Table::Meta, layout::IDENTITY.to_vec(), v1::encode_identity(fresh));
             engine.commit(batch)?;
             engine.sync()?;
-            Ok((Format(CURRENT), fresh))
+            Ok((Format(label), fresh))
         }
         _ => Err(FormatError::Unlabelled),
     }
 }
 
-/// Gives an engine the current format, so that releases which could not read its new records refuse it as a whole. Call it before the
-/// store is opened for writes. `fresh` names the node if the engine is empty.
-pub fn label_current(engine: &dyn Engine, fresh: StoredIdentity) -> Result<(), FormatError> {
-    let (Format(found), _) = open(engine, fresh)?;
-    if found < CURRENT {
+/// Gives an empty or older engine the [`PREVIOUS`] format, so that releases which could not read its new records refuse it as a whole. A
+/// node calls it before the store is opened for writes. `fresh` names the node if the engine is empty.
+pub fn label_previous(engine: &dyn Engine, fresh: StoredIdentity) -> Result<(), FormatError> {
+    let (Format(found), _) = open_or_label(engine, fresh, PREVIOUS)?;
+    if found < PREVIOUS {
         let mut batch = Batch::default();
-        batch.put(Table::Meta, layout::FORMAT.to_vec(), v1::encode_number(CURRENT));
+        batch.put(Table::Meta, layout::FORMAT.to_vec(), v1::encode_number(PREVIOUS));
         batch.remove(Table::Meta, layout::FORMAT_CAUSE.to_vec());
         engine.commit(batch)?;
         engine.sync()?;
-        tracing::info!(
-            "the data directory now has format {CURRENT}, which needs release {FIRST_RELEASE_WITH_CURRENT} or later"
-        );
+        Format(PREVIOUS).announce();
     }
     Ok(())
 }

@@ -25,10 +25,12 @@ pub struct Options {
     /// Bytes of memory for the heads the writer met lately, which it needs to decide the next write: some 500 bytes an
     /// artifact. A sixteenth of it is for the filter of transition ids.
     pub head_cache_bytes: u64,
-    /// Facts one tenant may keep.
+    /// Transitions one tenant may keep, without undone ones and remainders.
     pub tenant_facts_max: u64,
     /// Bytes of facts one tenant may keep, as stored in the log; indexes come on top.
     pub tenant_bytes_max: u64,
+    /// A deleted artifact is due for its purge after twice this time.
+    pub retention: Duration,
     /// Below this many free bytes on the data disk no write is taken.
     pub reserve_bytes: u64,
     /// The most writes of one group, and at least 1.
@@ -57,6 +59,7 @@ impl Options {
             head_cache_bytes: 1 << 20,
             tenant_facts_max: u64::MAX,
             tenant_bytes_max: u64::MAX,
+            retention: Duration::MAX,
             reserve_bytes: 0,
             group_writes_max: Self::GROUP_WRITES_USUAL,
             wall_clock,

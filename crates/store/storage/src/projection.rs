@@ -8,11 +8,13 @@
 //! | lists | `pages` |
 //! | an artifact's transitions, also after its retirement | `history` |
 //! | an artifact at an earlier time | `past` |
-//! | who wrote what, and how it is taken back | `write_log`, `repairs` |
+//! | who wrote what, and how it is taken back | `write_log`, `repairs`, `undelete` |
 //! | what has changed since | `feed` |
 //! | how a reader goes on at another node | `bookmark`, `closed_time` |
 //! | where replicas differ | `anti_entropy` |
 //! | how retired artifacts are purged | `purging` |
+//! | whether a purge may have taken a history | `knowledge` |
+//! | how a store gets the current format | `upgrade` |
 //! | when erased and purged bytes leave the disk | `compaction` |
 //! | which rows there are on the disk | `layout`, `packed_facts` |
 
@@ -29,6 +31,7 @@ mod health;
 mod history;
 pub(crate) mod history_walk;
 mod horizon;
+mod knowledge;
 pub(crate) mod layout;
 pub(crate) mod notes;
 pub(crate) mod packed_facts;
@@ -46,6 +49,8 @@ mod runs;
 mod scans;
 pub(crate) mod shared;
 mod sorted;
+mod undelete;
+mod upgrade;
 mod write_log;
 
 pub use anti_entropy::RangeSummary;
@@ -68,4 +73,6 @@ pub use repairs::{Example, RepairJob, RepairMode, RepairStep};
 pub use scans::{Census, Folder, GroupCount, SCANNED_MAX, ValueCensus};
 pub use shared::{ConflictCounts, Progress};
 pub use sorted::{SinceKey, SinceOrder};
+pub use undelete::{Undelete, Undeleted};
+pub use upgrade::CorrectedAges;
 pub use write_log::{LogOrder, LogPage, Logged};

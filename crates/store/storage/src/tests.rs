@@ -25,6 +25,7 @@ mod anti_entropy;
 mod attributes;
 mod compaction;
 mod conflicts;
+mod deletions;
 mod durability;
 mod engine_recovery;
 mod fairness;
@@ -47,6 +48,7 @@ mod repair_laws;
 mod repairs;
 mod replicas;
 mod titles;
+mod upgrade;
 mod write_log;
 mod writes;
 

@@ -8,7 +8,7 @@
 //! | version | release | what changed |
 //! |---|---|---|
 //! | 23 | 0.1.9 | |
-//! | 24 | 0.2.0 | members accept positions that are bound to what their reader can see |
+//! | 24 | 0.2.0 | members accept positions that are bound to what their reader can see, and facts of record version 7 |
 
 pub mod blobs;
 pub mod compaction;
@@ -32,6 +32,9 @@ pub const NEWEST: u16 = 24;
 
 /// From this version on nodes accept a position that ends with digests of its reader's tenant and prefixes.
 pub const BINDS_POSITIONS: u16 = 24;
+
+/// From this version on nodes store each deletion, remainders and refs that are opened without a status, and keep the age of a repeated status.
+pub const KEEPS_EACH_DELETION: u16 = 24;
 
 /// The most bytes of a frame without its length: far more than a page of facts and one fact more.
 pub const FRAME_BYTES_MAX: usize = 4 << 20;

@@ -15,6 +15,7 @@ pub mod v3;
 pub mod v4;
 pub mod v5;
 pub mod v6;
+pub mod v7;
 
 use bincode::config::{Configuration, Limit};
 use plimsoll_domain::id::TextRule;

@@ -20,7 +20,6 @@ use plimsoll_server::http::extract::{NoQuery, Operator, Query, any_text};
 use plimsoll_server::http::probes::trouble;
 use plimsoll_server::http::response::json;
 use plimsoll_server::{parameters, problems};
-use plimsoll_storage::format;
 use plimsoll_wire::http::v1::{
     self, ClusterMember, ClusterStatus, LedgerState, LedgerStatus, MemberState, OldestRelease, UnreachableSeed,
 };
@@ -122,7 +121,7 @@ pub(super) async fn get_cluster(
         refused_tokens: app.access.issuers().recent_refusals(|tenant| operator.may_see(tenant)),
         unreachable_seeds: unmet_seeds.map(|(address, reason)| UnreachableSeed { address, reason }).collect(),
         files_short_of_copies: overview.blobs.as_ref().map_or(0, BlobStore::files_short_of_copies),
-        oldest_release: Some(OldestRelease { version: format::FIRST_RELEASE_WITH_CURRENT.to_owned() }),
+        oldest_release: Some(OldestRelease { version: app.projections.format().oldest_release().to_owned() }),
     };
     Ok(json(&status))
 }

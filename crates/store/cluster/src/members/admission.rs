@@ -46,7 +46,7 @@ fn check_hello(context: &Context, hello: &Hello) -> Result<u16, HelloRefusal> {
         return Err(HelloRefusal::SameNode);
     }
     context.roster.admits(hello.member.node)?;
-    let versions = context.options.versions;
+    let versions = super::versions::accepted(context);
     let Versions { oldest, newest } = versions;
     versions.common(hello.member.versions).ok_or(HelloRefusal::NoCommonVersion { oldest, newest })
 }

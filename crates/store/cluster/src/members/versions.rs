@@ -1,6 +1,9 @@
 //! Which version of the peer protocol all members speak. Whatever is new in a version waits until no member runs the previous release.
 
-use plimsoll_wire::peer::OLDEST;
+use std::sync::Arc;
+
+use plimsoll_wire::peer::v1::Versions;
+use plimsoll_wire::peer::{KEEPS_EACH_DELETION, OLDEST};
 
 use crate::context::Context;
 
@@ -13,6 +16,27 @@ pub(crate) fn common(context: &Context) -> u16 {
         members.map(|peer| peer.entry.member.versions.newest).fold(context.options.versions.newest, u16::min)
     });
     common.max(OLDEST)
+}
+
+/// Lets the store upgrade itself once all members speak the version that brings its format.
+///
+/// Two new nodes may meet each other before they meet the members, so a new node first needs an answer from each of its seeds.
+pub(crate) fn allow_upgrade_of_store(context: &Arc<Context>) {
+    let weak = Arc::downgrade(context);
+    context.projections.allow_upgrade_if(move || {
+        weak.upgrade().is_some_and(|context| {
+            let knows_members = (context.identity.claim().is_settled && context.lifecycle.has_joined())
+                || context.seeds.have_all_answered();
+            knows_members && common(&context) >= KEEPS_EACH_DELETION
+        })
+    });
+}
+
+/// The versions of which a peer has to speak one. Earlier ones cannot read the facts of an upgraded store.
+pub(crate) fn accepted(context: &Context) -> Versions {
+    let Versions { oldest, newest } = context.options.versions;
+    let oldest = if context.projections.is_upgraded() { oldest.max(KEEPS_EACH_DELETION) } else { oldest };
+    Versions { oldest, newest }
 }
 
 /// Why this node must not serve, if its release is too old for the cluster. One newer node does not stop all others.

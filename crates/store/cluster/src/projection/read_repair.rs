@@ -81,7 +81,7 @@ pub(crate) async fn answer(context: &Context, ask: AskRefs) -> Result<Vec<u8>, p
             .refs()
             .iter()
             .any(|produced| refs.contains(&(&*produced.key.target_repo, &*produced.key.idempotency_key))),
-        Body::Tombstone(_) => false,
+        Body::Tombstone(_) | Body::Deletion(_) => false,
     };
     let wanted = |fact: &Fact| names_one(&fact.body);
     let known = context.projections.visible_facts(&tenant, &artifact, FACTS_MAX, wanted).await?;

@@ -43,7 +43,8 @@ async fn an_earlier_retirement_is_no_copy_of_a_later_one() {
         members[0].post("a", id).await;
         members[0].projections.retire(&tenant(), artifact.clone(), Expectation::Any, author()).await.unwrap();
     };
-    let key = [FactKey::of_tombstone(&tenant(), &artifact)];
+    let deletion = members[0].projections.retirement(&tenant(), &artifact).await.unwrap().unwrap().tombstone;
+    let key = [FactKey::of(&tenant(), &deletion)];
     let regions = async |time_max| members[0].cluster.replicated_facts(&key, Ack::Regions(2), time_max).await.unwrap();
     post_and_retire("t-1").await;
     assert_eq!(regions(LONG).await, [2]);

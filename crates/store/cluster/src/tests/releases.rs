@@ -24,8 +24,15 @@ async fn a_member_with_the_previous_release_counts_until_it_is_upgraded_even_whi
     members.pop().unwrap().stop().await;
     sleep(Duration::from_mins(1)).await;
     assert!(members[0].cluster.has_member_before(NEWEST));
+    members[0].post("spec", "t-1").await;
+    assert!(!members[0].projections.upgrade().await.unwrap());
     members.push(net.start(second(SPOKEN, 3)).await);
     until("all are upgraded", || members.iter().all(|member| !member.cluster.has_member_before(NEWEST))).await;
+    assert!(members[0].projections.upgrade().await.unwrap());
+
+    members.pop().unwrap().stop().await;
+    members.push(net.start(second(PREVIOUS, 4)).await);
+    until("it cannot go back", || members[1].cluster.outdated().is_some()).await;
     stop_all(members).await;
 }
 
@@ -46,9 +53,9 @@ async fn a_node_that_is_too_old_is_refused_and_holds_nothing_back() {
         assert!(old.cluster.outdated().is_some());
     }
     assert!(members.iter().all(|member| member.cluster.outdated().is_none()));
-    assert!(members[0].cluster.members()[1].trouble.as_ref().unwrap().contains("upgrade it through 0.1.9"));
+    assert!(members[0].cluster.members()[1].trouble.as_ref().unwrap().contains("upgrade it"));
     old.stop().await;
-    members.push(net.start(third(PREVIOUS, 5)).await);
+    members.push(net.start(third(SPOKEN, 5)).await);
     converged(&members, 1).await;
     stop_all(members).await;
 }

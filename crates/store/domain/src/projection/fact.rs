@@ -5,11 +5,11 @@ use super::place::Place;
 use super::produced_refs::RefKey;
 use super::transition::{ProducedRef, Transition};
 use crate::coverage::{self, Mark};
-use crate::id::{ArtifactId, Author};
+use crate::id::{ArtifactId, Author, Status};
 use crate::planted::{self, Bug};
 use crate::timestamp::{Timestamp, UnixNanos};
 
-/// A stamped transition, or a tombstone.
+/// A stamped transition or deletion.
 ///
 /// A transition can be accepted several times: a retry goes to another node, a replay gives it an earlier time, or a callback resolves
 /// its refs. Each time it gets a stamp, and the facts are [joined](Fact::join).
@@ -20,12 +20,14 @@ pub struct Fact {
     pub first: Timestamp,
     /// The greatest stamp that it or an amendment was given. It only moves the artifact's token forward.
     pub last: Timestamp,
-    /// The earliest time that a writer gave, if that is before `first`. A tombstone has none.
+    /// The earliest time that a writer gave, if that is before `first`. A deletion has none.
     pub occurred_at: Option<UnixNanos>,
     /// `None` if it was first accepted while a member had an earlier release.
     pub provenance: Option<Provenance>,
     pub amendments: Amendments,
     pub id_scope: IdScope,
+    /// Whether a purge has [reduced](Fact::reduced) this transition.
+    pub is_remainder: bool,
 }
 
 /// Where the id of a transition is unique. A join takes the greater scope of this list.
@@ -44,8 +46,10 @@ pub enum IdScope {
 pub enum Body {
     /// An artifact took on a status, or a callback resolved its refs.
     Transition(Transition),
-    /// An artifact was retired.
+    /// The latest deletion of an artifact, as releases before 0.2.0 store it. It replaces the earlier tombstones.
     Tombstone(ArtifactId),
+    /// One deletion of an artifact. Its stamp identifies it.
+    Deletion(ArtifactId),
 }
 
 /// The circumstances of a fact's first acceptance. They are not content: no projection and no fingerprint depends on them.
@@ -77,20 +81,21 @@ impl Fact {
             provenance: None,
             amendments: Amendments::default(),
             id_scope: IdScope::Tenant,
+            is_remainder: false,
         }
     }
 
     pub const fn artifact(&self) -> &ArtifactId {
         match &self.body {
             Body::Transition(transition) => &transition.artifact,
-            Body::Tombstone(artifact) => artifact,
+            Body::Tombstone(artifact) | Body::Deletion(artifact) => artifact,
         }
     }
 
     pub const fn transition(&self) -> Option<&Transition> {
         match &self.body {
             Body::Transition(transition) => Some(transition),
-            Body::Tombstone(_) => None,
+            Body::Tombstone(_) | Body::Deletion(_) => None,
         }
     }
 
@@ -103,7 +108,12 @@ impl Fact {
         self.transition().filter(|_| !self.is_undone())
     }
 
-    /// For a tombstone, the deletion that applies: its own, or the one before it if it is undone.
+    /// The status of its transition, even if that is undone.
+    pub fn posted_status(&self) -> Option<&Status> {
+        self.transition()?.status.as_ref()
+    }
+
+    /// The stamp of a deletion, unless that is undone. An undone tombstone stands for the deletion before it.
     pub fn deleted_at(&self) -> Option<Timestamp> {
         match self.amendments.undo_mark() {
             _ if self.transition().is_some() => None,
@@ -112,7 +122,7 @@ impl Fact {
         }
     }
 
-    /// The refs of its transition; none for a tombstone.
+    /// The refs of its transition; none for a deletion.
     pub fn refs(&self) -> &[ProducedRef] {
         self.transition().map(Transition::refs).unwrap_or_default()
     }
@@ -137,13 +147,35 @@ impl Fact {
         fact
     }
 
-    /// Joins two facts of one transition id, or two tombstones of one artifact.
+    /// Whether it counts towards the quota of its tenant. What a tenant has no way to remove does not.
+    pub fn counts_for_quota(&self) -> bool {
+        self.live_transition().is_some() && !self.is_remainder
+    }
+
+    /// What a purge leaves of an amended transition: no status, values or refs, but enough to recognise and amend a copy that returns.
+    #[must_use]
+    pub fn reduced(&self) -> Self {
+        let Some(Transition { artifact, id, .. }) = self.transition() else { return self.clone() };
+        let body = Body::Transition(Transition::emptied(artifact.clone(), id.clone()));
+        let mut remainder = Self { body, is_remainder: true, ..self.clone() };
+        if planted::has(Bug::RemainderLosesErasures) {
+            remainder.amendments = Amendments::new(self.amendments.undo_mark().cloned(), [].into());
+        }
+        remainder
+    }
+
+    /// Joins two facts with one key.
     ///
     /// Each transition first gets the amendments of the other. So contents are compared without the fields that either has erased, and an
     /// erasure holds whichever content stands.
     pub fn join(&self, other: &Self) -> Joined {
-        if self.transition().is_none() {
-            return Joined { fact: self.join_tombstones(other), conflict: false, disputes: Vec::new() };
+        let without_conflict = |fact| Joined { fact, conflict: false, disputes: Vec::new() };
+        match self.body {
+            Body::Tombstone(_) => return without_conflict(self.join_tombstones(other)),
+            Body::Deletion(_) => return without_conflict(self.join_all_but_content(other)),
+            Body::Transition(_) if other.is_remainder => return without_conflict(self.join_all_but_content(other)),
+            Body::Transition(_) if self.is_remainder => return without_conflict(other.join_all_but_content(self)),
+            Body::Transition(_) => {}
         }
         if self.amendments == other.amendments {
             return self.join_transitions(other);
@@ -162,7 +194,21 @@ impl Fact {
         self.with_amendments(&other.amendments).join_transitions(&theirs)
     }
 
-    /// The later deletion stands. A mark applies to all deletions before it, even to those that its node did not know.
+    /// Keeps its content, and takes the stamps, the place and the amendments of a fact that has none.
+    fn join_all_but_content(&self, other: &Self) -> Self {
+        let first = self.first.min(other.first);
+        let first_acceptances = [self, other].into_iter().filter(|fact| fact.first == first);
+        Self {
+            first,
+            last: self.last.max(other.last),
+            occurred_at: Place::new(Some(self.place().min(other.place()).time()), first).occurred_at(),
+            provenance: first_acceptances.filter_map(|fact| fact.provenance.clone()).max(),
+            id_scope: self.id_scope.max(other.id_scope),
+            ..self.with_amendments(&other.amendments)
+        }
+    }
+
+    /// The later tombstone stands. A mark applies to all tombstones before it, even to those that its node did not know.
     fn join_tombstones(&self, other: &Self) -> Self {
         let later = if (self.first, &self.provenance) >= (other.first, &other.provenance) { self } else { other };
         let mark = self.amendments.undo_mark().max(other.amendments.undo_mark());

@@ -94,6 +94,7 @@ fn hash(tenant: &TenantId, fact: &Fact) -> u128 {
     digester.stamp(fact.last);
     match &fact.body {
         Body::Tombstone(_) => digester.number(0),
+        Body::Deletion(_) => digester.number(2),
         Body::Transition(transition) => {
             digester.number(1);
             digester.text(transition.id.as_str());
@@ -113,6 +114,9 @@ fn hash(tenant: &TenantId, fact: &Fact) -> u128 {
     fact.amendments.add_to(&mut digester);
     if fact.id_scope == IdScope::Artifact {
         Tag::IdOfArtifact.add_to(&mut digester);
+    }
+    if fact.is_remainder {
+        Tag::Remainder.add_to(&mut digester);
     }
     digester.finish_128()
 }

@@ -1,8 +1,12 @@
 //! The fold: from a set of facts to the state of an artifact, at once or one fact at a time.
 
-use super::fact::{Fact, Joined};
+use std::cmp::Reverse;
+
+use super::age::{Gap, Statuses, Winner, status_of};
+use super::fact::{Body, Fact, Joined};
+use super::history::History;
 use super::mentions::Mentions;
-use super::metadata::{Metadata, digest_since};
+use super::metadata::{Metadata, Tag, digest_since};
 use super::place::Place;
 use super::produced_refs::{RefKey, RefRows, RefState, RefsDigest, Resolution};
 use super::registers::Registers;
@@ -10,9 +14,9 @@ use super::token::Token;
 use super::transition::{ProducedRef, Transition};
 use crate::coverage::{self, Mark};
 use crate::digester::Digester;
-use crate::id::{ArtifactId, Status, TransitionId};
+use crate::id::ArtifactId;
 use crate::planted::{self, Bug};
-use crate::timestamp::{Timestamp, UnixNanos};
+use crate::timestamp::Timestamp;
 
 /// The state of an artifact, its refs apart: they may be many, and this holds their digest, so that a merge costs the
 /// same for an artifact with two refs and one with two thousand.
@@ -20,7 +24,7 @@ use crate::timestamp::{Timestamp, UnixNanos};
 pub struct Projection {
     /// The greatest stamp ever seen for the artifact; `None` before its first fact.
     pub seen: Option<Timestamp>,
-    /// The deletion that applies: the greatest, unless that is undone.
+    /// The deletion that applies: the latest that is not undone.
     pub tombstone: Option<Timestamp>,
     /// The transition that gives the status; `None` while no transition with a status is visible.
     pub winner: Option<Winner>,
@@ -28,27 +32,17 @@ pub struct Projection {
     pub refs: RefsDigest,
     /// Like the refs, these may be here before a winner is.
     pub registers: Registers,
-    /// Whether a transition was ever undone. Without a winner, readers are then told that the artifact is gone.
+    /// Whether a fact other than a tombstone was ever undone. Without a winner, readers are then told that the artifact is gone.
     pub has_undo_marks: bool,
 }
 
-/// The transition that gives an artifact its status.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Winner {
-    /// The greatest of the visible transitions that have a status.
-    pub place: Place,
-    pub transition: TransitionId,
-    pub status: Status,
-    /// The `since` of its transition. Readers see [`Winner::since`].
-    pub posted_since: Option<UnixNanos>,
-}
-
-/// The stored facts of one artifact.
-pub trait History {
-    type Error;
-
-    /// The facts whose places are after `after` and before `before`, the greatest place first. They are read as they are taken.
-    fn between(&self, after: Option<Place>, before: Option<Place>) -> impl Iterator<Item = Result<Fact, Self::Error>>;
+/// A fold from scratch that goes back in time, one fact after another.
+#[derive(Debug, Clone)]
+pub struct Fold {
+    pub projection: Projection,
+    pub rows: RefRows,
+    /// Whether earlier facts can still change the status or its age.
+    is_run_open: bool,
 }
 
 /// The effect of a fact on a projection.
@@ -140,44 +134,42 @@ impl Projection {
         }
         self.registers.add_to(&mut digester);
         digest_since(&mut digester, self.winner.as_ref().and_then(|winner| winner.posted_since));
+        if let Some(since) = self.winner.as_ref().and_then(Winner::inherited_since) {
+            Tag::InheritedSince.add_to(&mut digester);
+            digester.number(since.get());
+        }
         Some(Token { stamp, digest: digester.finish_64() })
     }
 
     /// Folds a set of facts of one artifact from scratch.
     pub fn fold<'a>(facts: impl Iterator<Item = &'a Fact> + Clone) -> (Self, RefRows) {
-        let tombstones = facts.clone().filter(|fact| fact.transition().is_none()).cloned();
-        let tombstone = tombstones.reduce(|joined, next| joined.join(&next).fact);
-        let (mut projection, mut rows) = Self::after_deletion(tombstone.and_then(|fact| fact.deleted_at()));
-        for fact in facts {
-            projection.include(&mut rows, fact);
+        let (tombstones, mut facts): (Vec<_>, Vec<_>) = facts.partition(|fact| matches!(fact.body, Body::Tombstone(_)));
+        let tombstone = tombstones.into_iter().cloned().reduce(|joined, next| joined.join(&next).fact);
+        facts.extend(&tombstone);
+        facts.sort_by_key(|fact| Reverse(fact.place()));
+        let mut fold = Fold::new(None);
+        facts.into_iter().for_each(|fact| fold.include(fact));
+        (fold.projection, fold.rows)
+    }
+
+    /// Leaves the age as releases before 0.2.0 have it: each transition begins it anew.
+    pub fn forget_run(&mut self) {
+        if let Some(winner) = &mut self.winner {
+            winner.run_start = None;
         }
-        (projection, rows)
-    }
-
-    /// The start of a fold whose facts are [included](Self::include) one at a time, in any order.
-    pub fn after_deletion(tombstone: Option<Timestamp>) -> (Self, RefRows) {
-        let mut rows = RefRows::default();
-        rows.replace();
-        (Self { seen: tombstone, tombstone, ..Self::default() }, rows)
-    }
-
-    /// Adds a fact to a fold. Of a tombstone, only the stamps count.
-    pub fn include(&mut self, rows: &mut RefRows, fact: &Fact) {
-        self.observe(fact);
-        self.apply(rows, fact);
     }
 
     /// Merges one fact into the state. The result is the same as that of [`Projection::fold`] over all facts.
     ///
-    /// `known` is the stored fact with the same transition id, or the stored tombstone. `rows` has loaded each ref of `arriving` and of
-    /// `known`. `history` is read only if the past changes: a known transition turns out to be older or to have other content, a fact is
-    /// amended, or a tombstone arrives late.
+    /// `known` is the stored fact with the same key. `rows` has loaded each ref of `arriving` and of `known`. `history` is read only if the
+    /// past changes: a status arrives late, a known transition turns out to be older or to have other content, a fact is amended, or a
+    /// deletion arrives late.
     ///
     /// # Errors
-    /// The error of `history`. The caller then has to discard the state, the rows and the mentions.
+    /// The error of `history`. The caller then has to discard the state, the rows, the mentions and the gap.
     pub fn merge<H: History>(
         &mut self,
-        (rows, mentions): (&mut RefRows, &mut Mentions),
+        (rows, mentions, gap): (&mut RefRows, &mut Mentions, &mut Option<Gap>),
         known: Option<&Fact>,
         arriving: &Fact,
         history: &H,
@@ -199,15 +191,7 @@ impl Projection {
         let is_retry = known
             .is_some_and(|known| known.place() == fact.place() && known.live_transition() == fact.live_transition());
         if fact.transition().is_none() {
-            if fact.deleted_at() < self.tombstone {
-                coverage::hit(Mark::DeletionUndone);
-            }
-            self.tombstone = fact.deleted_at();
-            *mentions = Mentions::default();
-            disputes = self.refold(rows, history)?;
-            if self.is_visible() && !fact.is_undone() {
-                coverage::hit(Mark::LateTombstone);
-            }
+            self.merge_deletion((rows, mentions, gap), known, &fact, history)?;
         } else if !is_retry {
             if let Some(known) = known {
                 if !conflict && fact.place() < known.place() {
@@ -218,10 +202,11 @@ impl Projection {
                 }
                 self.withdraw((rows, mentions), known, &fact, history)?;
             }
-            disputes.append(&mut self.apply(rows, &fact));
+            self.merge_status(gap, known, &fact, history)?;
             if self.hides(fact.place()) {
                 coverage::hit(Mark::HiddenOnArrival);
             } else {
+                disputes.append(&mut self.apply(rows, &fact));
                 mentions.add(&fact);
             }
         }
@@ -237,8 +222,91 @@ impl Projection {
         Ok(Merged { merge, fact, conflict, disputes })
     }
 
-    /// Takes a stored transition out of the state, as if it had never arrived. The stamp of the token stays. `rows` has loaded each of its
-    /// refs.
+    /// Replaces the status of `known` with that of `fact`: rule 2.
+    fn merge_status<H: History>(
+        &mut self,
+        gap: &mut Option<Gap>,
+        known: Option<&Fact>,
+        fact: &Fact,
+        history: &H,
+    ) -> Result<(), H::Error> {
+        if known.and_then(status_of) == status_of(fact) {
+            return Ok(());
+        }
+        let [removed, added] = [known, Some(fact)].map(|fact| fact.filter(|fact| !self.hides(fact.place())));
+        let (floor, replaced) = (self.floor(), known.map(Fact::place));
+        let mut statuses = Statuses { winner: &mut self.winner, gap, history, floor, replaced };
+        removed.map_or(Ok(()), |known| statuses.remove(known))?;
+        added.map_or(Ok(()), |fact| statuses.add(fact))
+    }
+
+    /// Merges a deletion that is new, undone or redone: rule 4.
+    fn merge_deletion<H: History>(
+        &mut self,
+        (rows, mentions, gap): (&mut RefRows, &mut Mentions, &mut Option<Gap>),
+        known: Option<&Fact>,
+        fact: &Fact,
+        history: &H,
+    ) -> Result<(), H::Error> {
+        if fact.deleted_at() > self.tombstone {
+            return self.hide_up_to((rows, mentions, gap), fact.deleted_at(), history);
+        }
+        let mark = fact.amendments.undo_mark().filter(|mark| mark.is_undone).map(|mark| mark.signature.stamp);
+        let covered = mark.filter(|_| planted::has(Bug::UndoCoversOtherDeletions));
+        let has_applied = known.and_then(Fact::deleted_at) == self.tombstone;
+        if fact.deleted_at() == self.tombstone || !(has_applied || covered.is_some()) {
+            return Ok(());
+        }
+        coverage::hit(Mark::DeletionUndone);
+        let mut fold = Fold::new(fact.deleted_at());
+        for stored in history.between(fold.projection.floor(), None) {
+            let stored = stored?;
+            if fold.projection.hides(stored.place()) {
+                break;
+            }
+            let is_covered = stored.transition().is_none() && Some(stored.first) < covered;
+            if Some(&stored) != known && !is_covered {
+                fold.include(&stored);
+            }
+        }
+        *self = Self { seen: self.seen, has_undo_marks: self.has_undo_marks, ..fold.projection };
+        (*rows, *mentions, *gap) = (fold.rows, Mentions::default(), None);
+        Ok(())
+    }
+
+    /// Drops what a later deletion hides. It does not fold the rest again, or a redo of many deletions would be quadratic.
+    fn hide_up_to<H: History>(
+        &mut self,
+        (rows, mentions, gap): (&mut RefRows, &mut Mentions, &mut Option<Gap>),
+        deletion: Option<Timestamp>,
+        history: &H,
+    ) -> Result<(), H::Error> {
+        let old_floor = self.floor();
+        self.tombstone = deletion;
+        let floor = self.floor();
+        Statuses { winner: &mut self.winner, gap, history, floor, replaced: None }.hide()?;
+        self.registers.withdraw(|place| Some(place) <= floor);
+        if mentions.is_loaded() {
+            for hidden in history.between(old_floor, floor) {
+                mentions.remove(&hidden?);
+            }
+        }
+        if self.refs.count > 0 {
+            mentions.load(|| history.between(floor, None))?;
+            rows.replace();
+            self.refs = RefsDigest::default();
+            for (key, state) in mentions.states() {
+                rows.merge(&mut self.refs, key, state);
+            }
+        }
+        if self.is_visible() {
+            coverage::hit(Mark::LateTombstone);
+        }
+        Ok(())
+    }
+
+    /// Takes the values and refs of a stored transition out of the state, as if it had never arrived. The stamp of the token stays. `rows` has
+    /// loaded each of its refs.
     ///
     /// `successor` is the fact that is applied in its place next. A ref is left alone if the successor says the same about it.
     fn withdraw<H: History>(
@@ -276,42 +344,33 @@ impl Projection {
         Ok(())
     }
 
-    /// Gives the status and each register that has its value from one place the latest value before that.
+    /// Gives each register that has its value from one place the latest value before that.
     fn withdraw_values<H: History>(&mut self, place: Place, history: &H) -> Result<(), H::Error> {
-        let count = |projection: &Self| usize::from(projection.is_visible()) + projection.registers.written();
-        let count_before = count(self);
-        self.winner.take_if(|winner| winner.place == place);
-        self.registers.withdraw(place);
-        if count(self) == count_before {
+        if self.deciding_places().any(|deciding| deciding == place) {
+            coverage::hit(Mark::ValueWithdrawn);
+        }
+        let written = self.registers.written();
+        self.registers.withdraw(|of_value| of_value == place);
+        if self.registers.written() == written {
             return Ok(());
         }
-        coverage::hit(Mark::ValueWithdrawn);
         // These facts were applied before, so they can only fill what has just been emptied.
         for fact in history.between(self.floor(), Some(place)) {
-            self.apply_values(&fact?);
-            if count(self) == count_before {
+            let fact = fact?;
+            if let Some(transition) = fact.live_transition() {
+                self.registers.merge(fact.place(), &transition.metadata);
+            }
+            if self.registers.written() == written {
                 break;
             }
         }
         Ok(())
     }
 
-    /// Folds the visible history again.
-    fn refold<H: History>(&mut self, rows: &mut RefRows, history: &H) -> Result<Vec<RefKey>, H::Error> {
-        *self =
-            Self { seen: self.seen, tombstone: self.tombstone, has_undo_marks: self.has_undo_marks, ..Self::default() };
-        rows.replace();
-        let mut disputes = Vec::new();
-        for fact in history.between(self.floor(), None) {
-            disputes.append(&mut self.apply(rows, &fact?));
-        }
-        Ok(disputes)
-    }
-
     /// Takes note of a fact, whether it counts or not: rule 5.
     fn observe(&mut self, fact: &Fact) {
         self.seen = self.seen.max(Some(fact.last));
-        self.has_undo_marks |= fact.transition().is_some() && fact.amendments.undo_mark().is_some();
+        self.has_undo_marks |= fact.amendments.undo_mark().is_some() && !matches!(fact.body, Body::Tombstone(_));
     }
 
     /// The place up to which the tombstone hides transitions.
@@ -324,22 +383,11 @@ impl Projection {
         self.floor() >= Some(place) && !planted::has(Bug::RetiredComesBack)
     }
 
-    /// Applies a fact, unless it is undone or a tombstone hides it: rules 2 and 3.
+    /// Applies the values and refs of a fact that no deletion hides, unless it is undone: rules 2 and 3.
     fn apply(&mut self, rows: &mut RefRows, fact: &Fact) -> Vec<RefKey> {
         let Some(transition) = fact.live_transition() else { return Vec::new() };
-        if self.hides(fact.place()) {
-            return Vec::new();
-        }
-        self.apply_values(fact);
-        self.apply_refs(rows, transition, fact.first)
-    }
-
-    fn apply_values(&mut self, fact: &Fact) {
-        let Some(transition) = fact.live_transition() else { return };
-        if transition.status.is_some() && self.winner.as_ref().is_none_or(|winner| winner.place < fact.place()) {
-            self.winner = Winner::of(fact);
-        }
         self.registers.merge(fact.place(), &transition.metadata);
+        self.apply_refs(rows, transition, fact.first)
     }
 
     fn apply_refs(&mut self, rows: &mut RefRows, transition: &Transition, stamp: Timestamp) -> Vec<RefKey> {
@@ -357,20 +405,41 @@ impl Projection {
     }
 }
 
-impl Winner {
-    /// Since when the artifact has had its status.
-    pub fn since(&self) -> UnixNanos {
-        self.posted_since.map_or(self.place.time(), |since| since.min(self.place.time()))
+impl Fold {
+    /// Begins a fold in which a deletion applies at least.
+    pub fn new(tombstone: Option<Timestamp>) -> Self {
+        let mut rows = RefRows::default();
+        rows.replace();
+        Self { projection: Projection { seen: tombstone, tombstone, ..Projection::default() }, rows, is_run_open: true }
     }
 
-    /// The fact as a winner; `None` for a callback or a tombstone.
-    fn of(fact: &Fact) -> Option<Self> {
-        let transition = fact.transition()?;
-        Some(Self {
-            place: fact.place(),
-            transition: transition.id.clone(),
-            status: transition.status.clone()?,
-            posted_since: transition.since,
-        })
+    /// Adds the next fact. They must come in the order of their places, the greatest first.
+    pub fn include(&mut self, fact: &Fact) {
+        let Self { projection, rows, is_run_open } = self;
+        projection.observe(fact);
+        projection.tombstone = projection.tombstone.max(fact.deleted_at());
+        if projection.hides(fact.place()) {
+            return;
+        }
+        projection.apply(rows, fact);
+        match &mut projection.winner {
+            Some(winner) => *is_run_open = *is_run_open && winner.offer_earlier(fact),
+            None => projection.winner = Winner::of(fact),
+        }
+    }
+
+    /// Whether the status and its age are final, so that only other values need earlier facts.
+    pub fn has_age(&self) -> bool {
+        self.projection.winner.as_ref().is_some_and(|winner| !(self.is_run_open && winner.is_run_open()))
+    }
+
+    /// Saves reading a long run: if the winner so far is part of the run of `later`, it has the same start.
+    pub fn share_run_of(&mut self, later: &Winner) {
+        let start = later.start();
+        let is_in_run = |winner: &&mut Winner| (start.place..=later.place).contains(&winner.place);
+        if let Some(winner) = self.projection.winner.as_mut().filter(is_in_run) {
+            winner.begin_at(start);
+            self.is_run_open = false;
+        }
     }
 }

@@ -41,9 +41,7 @@ pub enum Rule {
         "must be an RFC 3339 time from 1970 on, with at most nine digits of a second, such as 2026-04-22T18:04:11Z"
     )]
     NotAnInstant,
-    #[error(
-        "is missing: a transition without a status needs a title, a url, attributes or refs, and all its refs must be resolved"
-    )]
+    #[error("is missing: a transition without a status needs a title, a url, attributes or refs")]
     NoStatus,
     /// The ref stands in the same request already.
     #[error("repeats produced_refs[{first}]: one transition may hold a ref once as pending and once as resolved")]

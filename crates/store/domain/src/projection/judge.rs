@@ -73,6 +73,10 @@ pub fn judge(
     let Submission { transition, occurred_at, expectation, .. } = submission;
     let mut resolved: Vec<_> = transition.resolutions().collect();
     if let Some(known) = known {
+        // Its content is gone, so there is nothing to compare or to add to.
+        if known.is_remainder && *known.artifact() == transition.artifact {
+            return Ok(Verdict::Repeat);
+        }
         let stored = same_transition(&transition.without_erased(&known.amendments), known)?;
         resolved = transition.resolved_beyond(stored).collect();
         let Some((key, _)) = resolved.first() else {
@@ -101,7 +105,8 @@ pub fn judge(
         return Ok(Verdict::Resolve);
     }
     for (key, resolution) in resolved {
-        let row = if projection.is_visible() { rows.get(key) } else { None };
+        // Without a status, a resolved row may be that of a callback whose ref nothing has opened.
+        let row = rows.get(key).filter(|row| projection.is_visible() || **row == RefState::Pending);
         judge_resolution(transition, key, resolution, row)?;
     }
     if known.is_some() {

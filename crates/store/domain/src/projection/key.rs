@@ -2,11 +2,12 @@
 
 use super::fact::{Body, Fact, IdScope};
 use crate::id::{ArtifactId, TenantId, TransitionId};
+use crate::timestamp::Timestamp;
 
 /// The key of a fact. A replica keeps one fact for each key.
 ///
-/// The first bytes of a BLAKE3 hash of the tenant and the transition id, or of the tenant and the artifact for its
-/// tombstone, or of all three for an id with [`IdScope::Artifact`]. Joined facts have one key, and keys are spread evenly, whatever ids a client makes up: so a prefix of the
+/// The first bytes of a BLAKE3 hash of the tenant and the transition id, or of the tenant and the artifact for its tombstone, with the stamp for
+/// a deletion, or with the id if that has [`IdScope::Artifact`]. Joined facts have one key, and keys are spread evenly, whatever ids a client makes up: so a prefix of the
 /// key is a fair share of all facts. It is on disk, and replicas compare by it: its bytes stay.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct FactKey([u8; Self::BYTES]);
@@ -22,6 +23,7 @@ impl FactKey {
         match &fact.body {
             Body::Transition(transition) => Self::of_id(tenant, &transition.artifact, &transition.id, fact.id_scope),
             Body::Tombstone(artifact) => Self::of_tombstone(tenant, artifact),
+            Body::Deletion(artifact) => Self::of_deletion(tenant, artifact, fact.first),
         }
     }
 
@@ -41,6 +43,10 @@ impl FactKey {
 
     pub fn of_tombstone(tenant: &TenantId, artifact: &ArtifactId) -> Self {
         Self::of_names(&["tombstone", tenant.as_str(), artifact.as_str()])
+    }
+
+    pub fn of_deletion(tenant: &TenantId, artifact: &ArtifactId, stamp: Timestamp) -> Self {
+        Self::of_names(&["deletion", tenant.as_str(), artifact.as_str(), &stamp.to_string()])
     }
 
     pub const fn bytes(self) -> [u8; Self::BYTES] {

@@ -1,9 +1,10 @@
 //! The laws of the merge, as properties.
 //!
 //! A small universe on purpose: six transition ids with two contents each, three refs, three nodes. Almost every run
-//! then holds retries from other nodes, content conflicts, resolutions that disagree and tombstones. Half of the transitions have a
+//! then holds retries from other nodes, content conflicts, resolutions that disagree, repeated statuses and deletions. Half of the transitions have a
 //! time, some have a title, a URL, attributes, removals or marks of refs, and some are callbacks.
 
+mod age;
 mod attributes;
 mod legion;
 mod order;
@@ -24,14 +25,16 @@ use crate::timestamp::{Timestamp, UnixNanos};
 /// The operation at one stamp.
 #[derive(Debug, Clone)]
 enum Act {
-    /// A transition with the status `s-{id}-{variant}`, or without one for [`CALLBACK`].
+    /// A transition with the status `s-{id % 2}-{variant}`, or without one for [`CALLBACK`].
     Transition {
         id: u8,
         variant: u8,
         refs: Vec<(u8, Option<u64>)>,
         time: Option<u64>,
     },
+    /// A deletion as earlier releases store it.
     Tombstone,
+    Deletion,
 }
 
 const CALLBACK: u8 = 2;
@@ -44,6 +47,10 @@ const fn act(id: u8, refs: Vec<(u8, Option<u64>)>) -> Act {
     Act::Transition { id, variant: 0, refs, time: None }
 }
 
+fn deletions() -> impl Strategy<Value = Act> {
+    prop_oneof![1 => Just(Act::Tombstone), 2 => Just(Act::Deletion)]
+}
+
 /// Acts in which an id can have several contents.
 fn acts() -> impl Strategy<Value = Vec<Act>> {
     let refs = prop::collection::btree_map(0..3_u8, prop::option::of(1..3_u64), 0..3)
@@ -53,7 +60,7 @@ fn acts() -> impl Strategy<Value = Vec<Act>> {
         8 => (0..6_u8, 0..2_u8, refs, time()).prop_map(|(id, variant, refs, time)| Act::Transition { id, variant, refs, time }),
         2 => (0..6_u8, 0..3_u8, 1..3_u64, time())
             .prop_map(|(id, key, number, time)| Act::Transition { id, variant: CALLBACK, refs: vec![(key, Some(number))], time }),
-        1 => Just(Act::Tombstone),
+        1 => deletions(),
     ];
     prop_oneof![prop::collection::vec(act, 1..16), acts_without_conflicts()]
 }
@@ -67,7 +74,7 @@ fn acts_without_conflicts() -> impl Strategy<Value = Vec<Act>> {
         let refs = [id % 3, (id + 1) % 3].into_iter().zip(numbers).take(usize::from(id % 3)).collect();
         Act::Transition { id, variant, refs, time }
     });
-    prop::collection::vec(prop_oneof![8 => transition, 1 => Just(Act::Tombstone)], 1..16)
+    prop::collection::vec(prop_oneof![8 => transition, 1 => deletions()], 1..16)
 }
 
 /// Acts whose result does not depend on their order. An id with several contents gets no time and no callback: those are lost if they
@@ -83,7 +90,8 @@ fn acts_for_any_order() -> impl Strategy<Value = Vec<Act>> {
                 time: None,
             }
         }
-        _ => Act::Tombstone,
+        Act::Transition { .. } => Act::Deletion,
+        deletion => deletion,
     };
     prop_oneof![acts().prop_map(move |acts| acts.into_iter().map(contents).collect()), acts_without_conflicts()]
 }
@@ -96,13 +104,16 @@ fn artifact() -> ArtifactId {
 fn fact(at: usize, act: &Act) -> Fact {
     let at = at as u64;
     let stamp = Timestamp { time: UnixNanos::new(START + at / 2), node: NodeId::new(at % 3) };
-    let Act::Transition { id, variant, refs, time } = act else { return Fact::new(Body::Tombstone(artifact()), stamp) };
+    let Act::Transition { id, variant, refs, time } = act else {
+        let kind = if matches!(act, Act::Tombstone) { Body::Tombstone } else { Body::Deletion };
+        return Fact::new(kind(artifact()), stamp);
+    };
     let refs = refs.iter().map(|(key, number)| RefDraft {
         target_repo: "acme/web".into(),
         idempotency_key: format!("k-{key}"),
         resolution: number.map(|number| (number, "u".into(), "2026-04-22T18:04:11Z".into())),
     });
-    let status = (*variant != CALLBACK).then(|| format!("s-{id}-{variant}"));
+    let status = (*variant != CALLBACK).then(|| format!("s-{}-{variant}", id % 2));
     let title = matches!(id, 2 | 3 | 5).then(|| format!("Title {}", id % 3 + variant));
     let metadata = Metadata::parse(title, matches!(id, 4 | 5).then(|| format!("https://forge.example/{id}"))).unwrap();
     let metadata = attributes::added_to(metadata, *id, *variant);
@@ -143,15 +154,22 @@ fn picks() -> impl Strategy<Value = Vec<Index>> {
 #[derive(Debug, Clone, Default)]
 struct Replica {
     transitions: BTreeMap<TransitionId, Fact>,
-    tombstone: Option<Fact>,
+    /// By [`slot_of`].
+    deletions: BTreeMap<Option<Timestamp>, Fact>,
     projection: Projection,
     refs: BTreeMap<RefKey, RefState>,
     mentions: Mentions,
+    gap: Option<Gap>,
+}
+
+/// Each deletion has a key of its own, and all tombstones share one.
+fn slot_of(deletion: &Fact) -> Option<Timestamp> {
+    matches!(deletion.body, Body::Deletion(_)).then_some(deletion.first)
 }
 
 impl PartialEq for Replica {
     fn eq(&self, other: &Self) -> bool {
-        let [own, theirs] = [self, other].map(|of| (&of.transitions, &of.tombstone, &of.projection, &of.refs));
+        let [own, theirs] = [self, other].map(|of| (&of.transitions, &of.deletions, &of.projection, &of.refs));
         own == theirs
     }
 }
@@ -165,6 +183,10 @@ impl History for Vec<Fact> {
         facts.sort_by_key(Fact::place);
         facts.into_iter().rev().map(Ok)
     }
+
+    fn after(&self, place: Place) -> impl Iterator<Item = Result<Fact, Infallible>> {
+        Vec::from_iter(self.between(Some(place), None)).into_iter().rev()
+    }
 }
 
 impl Replica {
@@ -177,11 +199,12 @@ impl Replica {
     }
 
     fn facts(&self) -> impl Iterator<Item = &Fact> + Clone {
-        self.transitions.values().chain(self.tombstone.iter())
+        self.transitions.values().chain(self.deletions.values())
     }
 
     fn known(&self, fact: &Fact) -> Option<&Fact> {
-        fact.transition().map_or(self.tombstone.as_ref(), |transition| self.transitions.get(&transition.id))
+        fact.transition()
+            .map_or_else(|| self.deletions.get(&slot_of(fact)), |transition| self.transitions.get(&transition.id))
     }
 
     /// The rows that a store loads for a fact.
@@ -199,7 +222,8 @@ impl Replica {
         let known = self.known(fact).cloned();
         let mut rows = self.rows(fact);
         let history: Vec<Fact> = self.facts().cloned().collect();
-        let Ok(merged) = self.projection.merge((&mut rows, &mut self.mentions), known.as_ref(), fact, &history);
+        let Ok(merged) =
+            self.projection.merge((&mut rows, &mut self.mentions, &mut self.gap), known.as_ref(), fact, &history);
         if rows.is_replaced() {
             self.refs.clear();
         }
@@ -208,10 +232,28 @@ impl Replica {
         if merged.merge != Merge::Duplicate {
             match merged.fact.transition() {
                 Some(transition) => drop(self.transitions.insert(transition.id.clone(), merged.fact.clone())),
-                None => self.tombstone = Some(merged.fact.clone()),
+                None => drop(self.deletions.insert(slot_of(fact), merged.fact.clone())),
             }
         }
         merged.merge
+    }
+
+    /// Receives a fact as a store does that has purged up to a time.
+    fn receive_after_purge(&mut self, fact: &Fact, until: UnixNanos) {
+        if let Some(part) = self.projection.unpurged_part(self.known(fact), fact, until) {
+            self.receive(&part);
+        }
+    }
+
+    fn purge(&mut self, until: UnixNanos) {
+        let Self { transitions, projection, .. } = self;
+        transitions.retain(|_, fact| {
+            let purge = projection.purge_of(fact, until);
+            if purge == Purge::Reduce {
+                *fact = fact.reduced();
+            }
+            purge != Purge::Remove
+        });
     }
 
     fn token(&self) -> Option<Token> {
@@ -229,6 +271,7 @@ impl Replica {
             winner: self.projection.winner.as_ref().map(|winner| {
                 (winner.transition.clone(), winner.status.as_str().to_owned(), winner.place.occurred_at())
             }),
+            inherited_since: self.projection.winner.as_ref().and_then(Winner::inherited_since),
             refs: self.refs.iter().map(|(key, state)| (key.clone(), content(state))).collect(),
             metadata: self.projection.metadata(),
         }
@@ -239,6 +282,7 @@ impl Replica {
 struct Visible {
     seen: Option<Timestamp>,
     winner: Option<(TransitionId, String, Option<UnixNanos>)>,
+    inherited_since: Option<UnixNanos>,
     refs: Vec<(RefKey, Option<Resolution>)>,
     metadata: Metadata,
 }
@@ -393,7 +437,7 @@ proptest! {
             let no_tombstone = acts.into_iter().filter(|act| matches!(act, Act::Transition { .. }));
             let renumber = |(at, act)| match act {
                 Act::Transition { variant, refs, time, .. } => Act::Transition { id: u8::try_from(at).unwrap(), variant, refs, time },
-                Act::Tombstone => Act::Tombstone,
+                deletion => deletion,
             };
             no_tombstone.enumerate().map(renumber).collect()
         };

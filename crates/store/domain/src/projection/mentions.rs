@@ -51,6 +51,11 @@ impl Mentions {
         }
     }
 
+    /// The state of each ref that an indexed transition names.
+    pub(super) fn states(&self) -> impl Iterator<Item = (&RefKey, RefState)> {
+        self.0.iter().flat_map(BTreeMap::keys).filter_map(|key| Some((key, self.state_of(key)?)))
+    }
+
     pub(super) fn add(&mut self, fact: &Fact) {
         let Some((refs, transition)) = self.0.as_mut().zip(fact.live_transition()) else { return };
         for produced in transition.ref_states() {
@@ -71,6 +76,9 @@ impl Mentions {
             match produced.resolution {
                 None => *pending = pending.saturating_sub(1),
                 Some(_) => drop(resolutions.remove(&fact.first)),
+            }
+            if *pending == 0 && resolutions.is_empty() {
+                refs.remove(&produced.key);
             }
         }
     }

@@ -131,6 +131,8 @@ pub(super) enum Tag {
     UndoMark = 4,
     Erasure = 5,
     IdOfArtifact = 6,
+    InheritedSince = 7,
+    Remainder = 8,
 }
 
 impl Tag {

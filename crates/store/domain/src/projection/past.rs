@@ -1,38 +1,26 @@
 //! The past of an artifact: the state that its transitions up to some time give.
 //!
-//! All transitions are stored, until a purge. But of the deletions only the latest is, with the stamp of the one before it. So the past
-//! is not always known.
+//! All transitions and deletions are stored, until a purge. But earlier releases kept only the latest deletion, as a tombstone with the
+//! stamp of the one before it.
 
 use super::fact::Fact;
 use super::fold::Projection;
 use crate::timestamp::{Timestamp, UnixNanos};
 
-/// The latest deletion of an artifact at some time.
+/// The deletions at that time are among those that a tombstone has replaced.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum DeletionThen {
-    /// The one that applies now, if any. So no transition that counted then is hidden or purged.
-    Present(Option<Timestamp>),
-    /// The one before it, if any. The transitions that counted then are hidden now, and may be purged.
-    Previous(Option<Timestamp>),
-    /// One that is not stored, if any.
-    Unknown,
-}
+pub struct ForgottenDeletions;
 
-impl DeletionThen {
-    pub fn at(time: UnixNanos, tombstone: Option<&Fact>) -> Self {
-        let has_happened = |deletion: Option<Timestamp>| deletion.is_none_or(|stamp| stamp.time <= time);
-        let present = tombstone.and_then(Fact::deleted_at);
-        if has_happened(present) {
-            return Self::Present(present);
-        }
+impl Fact {
+    /// For a tombstone, the latest of the deletions that it stands for which had happened by a time.
+    ///
+    /// # Errors
+    /// The tombstone does not go back that far.
+    pub fn deleted_by(&self, time: UnixNanos) -> Result<Option<Timestamp>, ForgottenDeletions> {
         // The deletion that an undo has brought back has no provenance.
-        let provenance = tombstone.filter(|fact| !fact.is_undone()).and_then(|fact| fact.provenance.as_ref());
-        match provenance {
-            Some(provenance) if has_happened(provenance.previous_tombstone) => {
-                Self::Previous(provenance.previous_tombstone)
-            }
-            _ => Self::Unknown,
-        }
+        let previous = self.provenance.as_ref().filter(|_| !self.is_undone()).map(|of| of.previous_tombstone);
+        let mut known = [self.deleted_at()].into_iter().chain(previous);
+        known.find(|deletion| deletion.is_none_or(|stamp| stamp.time <= time)).ok_or(ForgottenDeletions)
     }
 }
 
@@ -58,26 +46,26 @@ mod tests {
         Author::parse("ann").unwrap()
     }
 
-    fn deletion(time: u64, previous: Option<u64>) -> Fact {
+    fn tombstone(time: u64, previous: Option<u64>) -> Fact {
         let provenance = Some(Provenance { author: author(), previous_tombstone: previous.map(stamp) });
         Fact { provenance, ..Fact::new(Body::Tombstone(ArtifactId::parse("spec").unwrap()), stamp(time)) }
     }
 
-    fn at(times: [u64; 3], tombstone: &Fact) -> [DeletionThen; 3] {
-        times.map(|time| DeletionThen::at(UnixNanos::new(time), Some(tombstone)))
+    fn at(times: [u64; 3], tombstone: &Fact) -> [Result<Option<u64>, ForgottenDeletions>; 3] {
+        times.map(|time| Ok(tombstone.deleted_by(UnixNanos::new(time))?.map(|stamp| stamp.time.get())))
     }
 
     #[test]
-    fn only_the_last_two_deletions_are_known() {
-        use DeletionThen::{Present, Previous, Unknown};
-        let twice = deletion(20, Some(10));
-        assert_eq!(at([9, 10, 20], &twice), [Unknown, Previous(Some(stamp(10))), Present(Some(stamp(20)))]);
-        assert_eq!(at([0, 19, 21], &deletion(20, None)), [Previous(None), Previous(None), Present(Some(stamp(20)))]);
+    fn a_tombstone_knows_only_the_last_two_deletions() {
+        let forgotten = Err(ForgottenDeletions);
+        let twice = tombstone(20, Some(10));
+        assert_eq!(at([9, 10, 20], &twice), [forgotten, Ok(Some(10)), Ok(Some(20))]);
+        assert_eq!(at([0, 19, 21], &tombstone(20, None)), [Ok(None), Ok(None), Ok(Some(20))]);
 
-        let of_an_earlier_release = Fact { provenance: None, ..twice.clone() };
-        assert_eq!(at([9, 19, 20], &of_an_earlier_release), [Unknown, Unknown, Present(Some(stamp(20)))]);
+        let without_provenance = Fact { provenance: None, ..twice.clone() };
+        assert_eq!(at([9, 19, 20], &without_provenance), [forgotten, forgotten, Ok(Some(20))]);
 
         let undone = Repair::Undo.apply(&twice, Signature { stamp: stamp(30), author: author() });
-        assert_eq!(at([9, 10, 25], &undone), [Unknown, Present(Some(stamp(10))), Present(Some(stamp(10)))]);
+        assert_eq!(at([9, 10, 25], &undone), [forgotten, Ok(Some(10)), Ok(Some(10))]);
     }
 }

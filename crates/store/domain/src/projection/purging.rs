@@ -1,12 +1,16 @@
 //! Purging: the garbage collection of a retired artifact's transitions.
 //!
-//! A tombstone stays for ever, so hidden transitions stay hidden even if an offline node or an old backup brings them back. Each node
+//! A deletion stays for ever, so hidden transitions stay hidden even if an offline node or an old backup brings them back. Each node
 //! deletes the hidden transitions by itself, once the artifact has been retired for twice the retention.
 //!
 //! The delay is for retries. Up to one retention after the retirement, a client may repeat a transition at a partitioned node that knows
 //! neither, and that node gives it a new stamp. If the others learn of it within another retention, they still have the original: they
 //! merge the retry into it, and it stays hidden.
+//!
+//! An amended transition is reduced to a *remainder*. If it were removed, a retry or a member with an old disk could bring it back without
+//! its amendments.
 
+use std::borrow::Cow;
 use std::time::Duration;
 
 use super::fact::Fact;
@@ -36,29 +40,87 @@ pub fn purge_until(now: UnixNanos, retention: Duration) -> UnixNanos {
     UnixNanos::new(until - until % interval)
 }
 
+/// What a purge does to a fact.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Purge {
+    Keep,
+    Remove,
+    /// See [`Fact::reduced`].
+    Reduce,
+}
+
 impl Projection {
-    /// Whether a transition of this artifact is purged with the cutoff `until`.
-    pub fn purges(&self, fact: &Fact, until: UnixNanos) -> bool {
-        let is_due = |tombstone: Timestamp| self.winner.is_none() && tombstone.time <= until;
-        self.tombstone.is_some_and(|tombstone| is_due(tombstone) && is_purgeable(fact, tombstone))
+    /// What a purge with the cutoff `until` does to a fact of this artifact. A remainder is `Reduce` too.
+    pub fn purge_of(&self, fact: &Fact, until: UnixNanos) -> Purge {
+        let Some(tombstone) = self.tombstone.filter(|tombstone| self.winner.is_none() && tombstone.time <= until)
+        else {
+            return Purge::Keep;
+        };
+        if fact.transition().is_none() || fact.place() > tombstone.into() {
+            return Purge::Keep;
+        }
+        if (fact.is_remainder || !fact.amendments.is_empty()) && !planted::has(Bug::MarkPurged) {
+            return if planted::has(Bug::PurgeKeepsValues) { Purge::Keep } else { Purge::Reduce };
+        }
+        // A transition that was stamped after the deletion stays: its stamp is part of the artifact's token (rule 5).
+        if fact.last < tombstone { Purge::Remove } else { Purge::Keep }
     }
 
-    /// Whether a fact that the latest deletion has hidden shows that no purge with a cutoff up to `until` has removed the others.
-    ///
-    /// Only an artifact with a status can be deleted. So without a hidden status they are gone, even if the retention is longer by now.
-    pub fn disproves_purge(&self, hidden: &Fact, until: UnixNanos) -> bool {
-        match self.tombstone {
-            Some(tombstone) if tombstone.time <= until => self.winner.is_some() && is_purgeable(hidden, tombstone),
-            _ => hidden.transition().is_some_and(|transition| transition.status.is_some()),
+    /// What a node that has purged up to `until` merges of a fact from a peer. `None` if it drops the fact.
+    pub fn unpurged_part<'a>(&self, known: Option<&Fact>, fact: &'a Fact, until: UnixNanos) -> Option<Cow<'a, Fact>> {
+        let joined = known.map(|known| known.join(fact).fact);
+        match self.purge_of(joined.as_ref().unwrap_or(fact), until) {
+            Purge::Remove if known.is_none() => None,
+            Purge::Reduce if known.is_none_or(|known| known.is_remainder) => Some(Cow::Owned(fact.reduced())),
+            _ => Some(Cow::Borrowed(fact)),
         }
     }
 }
 
-/// A transition that was stamped after the tombstone stays, although it is hidden: its stamp is part of the artifact's token (rule 5).
-/// So does an amended one. Otherwise a retry, or a member with an old disk, could bring it back without its amendments.
-fn is_purgeable(fact: &Fact, tombstone: Timestamp) -> bool {
-    let is_amended = !fact.amendments.is_empty() && !planted::has(Bug::MarkPurged);
-    fact.transition().is_some() && fact.last < tombstone && !is_amended
+/// Finds out whether a purge at any node may have removed transitions that a deletion hides.
+///
+/// Hidden facts that are here prove nothing, because some survive a purge and others return with an old member. So this goes through the
+/// later facts, and asks whether the artifact has stayed deleted until it was due, at this deletion or at a later one.
+#[derive(Debug)]
+pub struct PurgeCheck {
+    /// The latest deletion so far.
+    deletion: Timestamp,
+    /// Whether a status has followed it before it was due.
+    has_come_back: bool,
+    was_due_earlier: bool,
+    last_deletion: Option<Timestamp>,
+    cutoff: UnixNanos,
+    retention: Duration,
+}
+
+impl PurgeCheck {
+    /// Artifacts that were deleted by `cutoff` are due now.
+    pub const fn new(present: &Projection, deletion: Timestamp, cutoff: UnixNanos, retention: Duration) -> Self {
+        let last_deletion = present.tombstone;
+        Self { deletion, has_come_back: false, was_due_earlier: false, last_deletion, cutoff, retention }
+    }
+
+    /// Whether later facts can change the answer.
+    pub fn needs_more(&self) -> bool {
+        let is_back_for_good = self.has_come_back && Some(self.deletion) >= self.last_deletion;
+        !self.was_due_earlier && !is_back_for_good && self.deletion.time <= self.cutoff
+    }
+
+    /// Takes the next fact after the deletion, in the order of places.
+    pub fn offer(&mut self, fact: &Fact) {
+        let is_in_time = |then: Timestamp| then.time.since(self.deletion.time) < self.retention.saturating_mul(2);
+        if let Some(next) = fact.deleted_at().filter(|next| *next > self.deletion) {
+            self.was_due_earlier |= !self.has_come_back && !is_in_time(next);
+            (self.deletion, self.has_come_back) = (next, false);
+        } else if fact.posted_status().is_some() && !fact.is_undone() {
+            let counts_from = fact.amendments.undo_mark().map_or(fact.first, |redo| redo.signature.stamp);
+            self.has_come_back |= is_in_time(counts_from);
+        }
+    }
+
+    pub fn may_be_purged(&self) -> bool {
+        self.was_due_earlier || (!self.has_come_back && self.deletion.time <= self.cutoff)
+    }
 }
 
 #[cfg(test)]
@@ -137,21 +199,17 @@ mod laws {
         fn take(&mut self, fact: &Fact) {
             let key = key_of(fact);
             let known = self.facts.get(&key);
-            if known.is_none() && self.state().purges(fact, self.purged_until) {
+            if known.is_none() && self.state().purge_of(fact, self.purged_until) == Purge::Remove {
                 return;
             }
-            let fact = match (known, fact.transition()) {
-                (Some(known), Some(_)) => known.join(fact).fact,
-                (Some(known), None) if known.first >= fact.first => known.clone(),
-                _ => fact.clone(),
-            };
+            let fact = known.map_or_else(|| fact.clone(), |known| known.join(fact).fact);
             self.facts.insert(key, fact);
         }
 
         fn purge(&mut self, until: UnixNanos) {
             self.purged_until = until;
             let state = self.state();
-            self.facts.retain(|_, fact| !state.purges(fact, until));
+            self.facts.retain(|_, fact| state.purge_of(fact, until) == Purge::Keep);
             assert_eq!(self.state(), state, "purging does not change the visible state");
         }
     }
@@ -252,7 +310,7 @@ mod laws {
         }
 
         fn retire(&mut self, node: usize) {
-            let tombstone = Fact::new(Body::Tombstone(artifact()), self.stamp(node));
+            let tombstone = Fact::new(Body::Deletion(artifact()), self.stamp(node));
             let until = self.now + RETENTION;
             self.retried_until.values_mut().for_each(|retried| *retried = until.min(*retried));
             for replicas in [&mut self.purging, &mut self.keeping] {

@@ -72,12 +72,12 @@ impl Registers {
         write_each(&mut self.ref_marks, place, &posted.ref_marks);
     }
 
-    /// Empties the registers that have their values from the transition with this place.
-    pub(super) fn withdraw(&mut self, place: Place) {
-        self.title.take_if(|placed| placed.place == place);
-        self.url.take_if(|placed| placed.place == place);
-        self.attributes.retain(|_, placed| placed.place != place);
-        self.ref_marks.retain(|_, placed| placed.place != place);
+    /// Empties the registers that have their values from some places.
+    pub(super) fn withdraw(&mut self, is_withdrawn: impl Fn(Place) -> bool) {
+        self.title.take_if(|placed| is_withdrawn(placed.place));
+        self.url.take_if(|placed| is_withdrawn(placed.place));
+        self.attributes.retain(|_, placed| !is_withdrawn(placed.place));
+        self.ref_marks.retain(|_, placed| !is_withdrawn(placed.place));
     }
 
     /// How many registers have been written.

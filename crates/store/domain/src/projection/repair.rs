@@ -6,7 +6,8 @@ use std::fmt;
 use super::amendments::{Amendments, Signature, UndoMark};
 use super::fact::Fact;
 use super::field::Field;
-use crate::timestamp::UnixNanos;
+use crate::id::{Author, NodeId};
+use crate::timestamp::{Timestamp, UnixNanos};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Repair {
@@ -75,6 +76,12 @@ impl Repair {
         let erased: Vec<&Signature> =
             fact.amendments.erased().filter(|(field, _)| erasure.includes(field)).map(|(_, by)| by).collect();
         if erased.is_empty() || erased.into_iter().any(is_recent) { Effect::None } else { Effect::Unchanged }
+    }
+
+    /// The fact as it would be after the repair, to show the effect.
+    pub fn try_on(&self, fact: &Fact, author: &Author) -> Fact {
+        let stamp = Timestamp { time: UnixNanos::new(u64::MAX), node: NodeId::new(0) };
+        self.apply(fact, Signature { stamp, author: author.clone() })
     }
 
     /// The fact after the repair. The signature is later than all stamps of the fact.

@@ -20,8 +20,8 @@ impl Repeats {
         else {
             return Self::default();
         };
-        // These are two forms of one acceptance.
-        if original.first == repeat.first {
+        // These are two forms of one acceptance, or there is no content to compare.
+        if original.first == repeat.first || original.is_remainder || repeat.is_remainder {
             return Self::default();
         }
         let is_earlier = repeat.place().time() < original.place().time();

@@ -218,21 +218,20 @@ mod tests {
     }
 
     #[test]
-    fn only_a_post_that_resolves_all_its_refs_may_lack_a_status() {
+    fn a_post_with_refs_needs_no_status() {
         let parse = |produced_refs| Submission::parse(Draft { status: None, produced_refs, ..draft() });
-        assert_eq!(parse(vec![resolved("a", 1), resolved("b", 2)]).unwrap().transition.status, None);
-        for refs in [vec![], vec![pending("a")], vec![pending("a"), resolved("a", 1)]] {
-            assert_eq!(parse(refs).unwrap_err(), Invalid::new("status", Rule::NoStatus));
+        for refs in [vec![resolved("a", 1), resolved("b", 2)], vec![pending("a")], vec![pending("a"), resolved("a", 1)]]
+        {
+            assert_eq!(parse(refs).unwrap().transition.status, None);
         }
+        assert_eq!(parse(Vec::new()).unwrap_err(), Invalid::new("status", Rule::NoStatus));
     }
 
     #[test]
-    fn a_title_or_a_url_needs_no_status_but_opens_no_ref() {
+    fn a_title_or_a_url_needs_no_status() {
         let titled = Draft { status: None, title: Some("Queues".into()), ..draft() };
-        assert!(Submission::parse(titled.clone()).unwrap().transition.has_only_metadata());
+        assert!(Submission::parse(titled).unwrap().transition.has_only_metadata());
         assert!(Submission::parse(Draft { status: None, url: Some("HTTP://a".into()), ..draft() }).is_ok());
-        let opening = Submission::parse(Draft { produced_refs: vec![pending("a")], ..titled });
-        assert_eq!(opening.unwrap_err().rule, Rule::NoStatus);
     }
 
     #[test]

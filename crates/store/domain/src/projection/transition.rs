@@ -31,7 +31,7 @@ pub struct Transition {
     pub artifact: ArtifactId,
     /// Names the transition within its tenant.
     pub id: TransitionId,
-    /// `None` for a callback, whose refs are all resolved. It may have only metadata instead, or nothing after an erasure.
+    /// `None` if it has only refs or metadata, or nothing after an erasure or a purge.
     pub status: Option<Status>,
     refs: Vec<ProducedRef>,
     pub metadata: Metadata,
@@ -68,7 +68,7 @@ impl RefDraft {
 }
 
 impl Transition {
-    /// Checks the rules of a transition's content. It needs no status if it only resolves refs or has metadata.
+    /// Checks the rules of a transition's content. It needs no status if it has refs or metadata.
     ///
     /// # Errors
     /// The first field that breaks its rule.
@@ -82,9 +82,7 @@ impl Transition {
         let artifact = ArtifactId::parse(artifact_id).map_err(|rule| Invalid::new("artifact_id", rule))?;
         let id = TransitionId::parse(transition_id).map_err(|rule| Invalid::new("transition_id", rule))?;
         let status = status.map(Status::parse).transpose().map_err(|rule| Invalid::new("status", rule))?;
-        let is_empty = produced_refs.is_empty() && metadata.is_empty();
-        let opens_refs = produced_refs.iter().any(|draft| draft.resolution.is_none());
-        if status.is_none() && (is_empty || opens_refs) {
+        if status.is_none() && produced_refs.is_empty() && metadata.is_empty() {
             return Err(Invalid::new("status", Rule::NoStatus));
         }
         if produced_refs.len() > PRODUCED_REFS_MAX {
@@ -102,7 +100,7 @@ impl Transition {
         Ok(Self { artifact, id, status, refs: in_canonical_order(refs)?, metadata, since: None })
     }
 
-    /// What is left of a transition after all its fields were erased.
+    /// What is left of a transition after all its fields were erased, or after a purge.
     pub fn emptied(artifact: ArtifactId, id: TransitionId) -> Self {
         Self { artifact, id, status: None, refs: Vec::new(), metadata: Metadata::default(), since: None }
     }
@@ -129,6 +127,17 @@ impl Transition {
             return Err(Invalid::new("since", Rule::SinceWithoutStatus));
         }
         Ok(Self { since, ..self })
+    }
+
+    /// Whether it opens a ref although it has no status, which releases before 0.2.0 refuse.
+    pub fn opens_ref_without_status(&self) -> bool {
+        self.status.is_none() && self.refs.iter().any(|produced| produced.resolution.is_none())
+    }
+
+    /// The same transition in a form that those releases accept: without the pending forms of its refs. `None` if it leaves one pending.
+    pub fn as_callback(&self) -> Option<Self> {
+        let refs = Vec::from_iter(self.ref_states().cloned());
+        refs.iter().all(|produced| produced.resolution.is_some()).then(|| Self { refs, ..self.clone() })
     }
 
     /// Whether it has nothing but metadata.

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use plimsoll_domain::id::{ArtifactId, Status, TenantId};
-use plimsoll_domain::projection::{Fact, Place, Projection, RefRows, Repeats, Transition};
+use plimsoll_domain::projection::{Fact, Fold, Place, Projection, RefRows, Repeats, Transition};
 use plimsoll_domain::timestamp::Timestamp;
 use plimsoll_wire::record::v2::StoredHead;
 
@@ -42,6 +42,15 @@ pub struct Retirement {
     pub tombstone: Fact,
     /// Whether a later transition has brought the artifact back.
     pub is_revived: bool,
+    /// Whether a purge may have removed transitions that it hides.
+    pub is_purged: bool,
+}
+
+/// What lies between a deletion and the latest status before it that is not undone.
+pub(super) struct Hiding {
+    /// Those that are not undone, the latest first. It begins with that deletion, unless a tombstone has only its stamp.
+    pub(super) deletions: Vec<Fact>,
+    pub(super) status_at: Option<Place>,
 }
 
 /// The transitions of an artifact that count, or that counted until it was retired.
@@ -54,6 +63,8 @@ pub(super) struct Life<'a> {
     floor: Option<Place>,
     /// The place of the tombstone after them.
     end: Option<Place>,
+    /// The place of the last status of hidden transitions. A deletion before it is a floor too.
+    status_at: Option<Place>,
     undone: Undone,
 }
 
@@ -91,7 +102,7 @@ impl Projections {
         .await
     }
 
-    /// The latest retirement of an artifact, and a page of the transitions that it has hidden, as far as they are not purged.
+    /// The latest retirement of an artifact, and a page of the transitions that it has hidden, unless they may be purged.
     pub async fn hidden_history(
         &self,
         tenant: &TenantId,
@@ -101,8 +112,12 @@ impl Projections {
         undone: Undone,
     ) -> Result<Option<(Retirement, Page<Past, Place>)>, ReadError> {
         retry_if_moved(|| async {
-            let Some((retirement, head)) = self.retirement_now(tenant, artifact).await? else { return Ok(None) };
-            let page = Life::hidden_by(self, tenant, &retirement.tombstone, head, undone).page(before, limit).await?;
+            let (Some(retirement), head) = self.retirement_now(tenant, artifact).await? else { return Ok(None) };
+            if retirement.is_purged {
+                return Ok(Some((retirement, Page { items: Vec::new(), next: None })));
+            }
+            let life = Life::hidden_by(self, (tenant, artifact), head, retirement.tombstone.first, undone).await?;
+            let page = life.page(before, limit).await?;
             Ok(Some((retirement, page)))
         })
         .await
@@ -110,41 +125,53 @@ impl Projections {
 
     /// The latest retirement of an artifact.
     pub async fn retirement(&self, tenant: &TenantId, artifact: &ArtifactId) -> Result<Option<Retirement>, ReadError> {
-        let found = retry_if_moved(|| self.retirement_now(tenant, artifact)).await?;
-        Ok(found.map(|(retirement, _)| retirement))
+        Ok(retry_if_moved(|| self.retirement_now(tenant, artifact)).await?.0)
     }
 
-    async fn retirement_now(
+    /// The same with the head. A change of the deletion between the two reads looks like a fact that has moved.
+    pub(super) async fn retirement_now(
         &self,
         tenant: &TenantId,
         artifact: &ArtifactId,
-    ) -> Result<Option<(Retirement, StoredHead)>, ReadError> {
-        let (tombstone, head) = self.tombstone_and_head(tenant, artifact)?;
-        self.wait_durable(head.sequence).await?;
-        let Some((stamp, stored)) = tombstone.and_then(|fact| Some((fact.deleted_at()?, fact))) else {
-            return Ok(None);
-        };
-        // Of the deletion before an undone one, only the stamp is known.
-        let tombstone = if stored.is_undone() { Fact::new(stored.body, stamp) } else { stored };
-        Ok(Some((Retirement { tombstone, is_revived: head.projection.is_visible() }, head)))
-    }
-
-    /// The stored tombstone of an artifact, and its head. A deletion between the two reads looks like a fact that has moved.
-    pub(super) fn tombstone_and_head(
-        &self,
-        tenant: &TenantId,
-        artifact: &ArtifactId,
-    ) -> Result<(Option<Fact>, StoredHead), ReadError> {
+    ) -> Result<(Option<Retirement>, StoredHead), ReadError> {
         let head = self.head(tenant, artifact)?.unwrap_or_default();
-        let tombstone = Staging::over(&self.engine).known_tombstone(tenant, artifact)?.map(|known| known.fact);
-        if tombstone.as_ref().is_some_and(|fact| fact.deleted_at() != head.projection.tombstone) {
-            return Err(ReadError::Dangling { sequence: head.sequence });
+        self.wait_durable(head.sequence).await?;
+        let Some(stamp) = head.projection.tombstone else { return Ok((None, head)) };
+        let known = Staging::over(&self.engine).known_deletion(tenant, artifact, stamp)?;
+        let stored = known.map(|known| known.fact).filter(|fact| fact.deleted_at() == Some(stamp));
+        let stored = stored.ok_or(ReadError::Dangling { sequence: head.sequence })?;
+        // Of the deletion before an undone tombstone, only the stamp is known.
+        let tombstone = if stored.is_undone() { Fact::new(stored.body, stamp) } else { stored };
+        let is_purged = self.may_be_purged((tenant, artifact, &head), stamp).await?;
+        Ok((Some(Retirement { tombstone, is_revived: head.projection.is_visible(), is_purged }), head))
+    }
+
+    /// The tombstone that an earlier release has stored for an artifact.
+    pub(super) fn tombstone(&self, tenant: &TenantId, artifact: &ArtifactId) -> Result<Option<Fact>, ReadError> {
+        Ok(Staging::over(&self.engine).known_tombstone(tenant, artifact)?.map(|known| known.fact))
+    }
+
+    pub(super) async fn hiding(
+        &self,
+        of: (&TenantId, &ArtifactId, &StoredHead),
+        deletion: Timestamp,
+    ) -> Result<Hiding, ReadError> {
+        let up_to = Between { after: None, before: Some(Place::from(deletion).successor()) };
+        let mut walk = Walk::new(self, of, (up_to, Direction::Backward), |fact| !fact.is_undone());
+        let mut deletions = Vec::new();
+        while let Some(fact) = walk.next().await? {
+            if fact.posted_status().is_some() {
+                return Ok(Hiding { deletions, status_at: Some(fact.place()) });
+            }
+            if fact.transition().is_none() {
+                deletions.push(fact);
+            }
         }
-        Ok((tombstone, head))
+        Ok(Hiding { deletions, status_at: None })
     }
 
     /// The facts of an artifact that a reader sees and that are `wanted`, the greatest place first: up to `limit` of them and some 16 MiB,
-    /// among the [`PAGE_ROWS_MAX`] greatest.
+    /// among the [`PAGE_ROWS_MAX`] greatest. Before its first status, they are those that open a ref.
     pub async fn visible_facts(
         &self,
         tenant: &TenantId,
@@ -153,8 +180,11 @@ impl Projections {
         wanted: impl Fn(&Fact) -> bool,
     ) -> Result<Vec<Fact>, ReadError> {
         retry_if_moved(|| async {
-            let Some(life) = self.present_life(tenant, artifact).await? else { return Ok(Vec::new()) };
-            life.facts_where(limit, &wanted).await
+            let head = self.head(tenant, artifact)?.unwrap_or_default();
+            let is_visible = head.projection.is_visible();
+            let opens_ref = |fact: &Fact| fact.transition().is_some_and(Transition::opens_ref_without_status);
+            let life = Life::present(self, (tenant, artifact), head, Undone::LeftOut);
+            life.facts_where(limit, |fact| (is_visible || opens_ref(fact)) && wanted(fact)).await
         })
         .await
     }
@@ -203,42 +233,47 @@ impl<'a> Life<'a> {
         head: StoredHead,
         undone: Undone,
     ) -> Self {
-        Self { projections, tenant, artifact, floor: head.projection.floor(), end: None, head, undone }
+        Self { projections, tenant, artifact, floor: head.projection.floor(), end: None, status_at: None, head, undone }
     }
 
-    /// The transitions between a deletion and the one before it.
-    pub(super) fn hidden_by(
+    /// The transitions from a deletion back to the one before their last status.
+    async fn hidden_by(
         projections: &'a Projections,
-        tenant: &'a TenantId,
-        tombstone: &'a Fact,
+        (tenant, artifact): (&'a TenantId, &'a ArtifactId),
         head: StoredHead,
+        deletion: Timestamp,
         undone: Undone,
-    ) -> Self {
-        let previous = tombstone.provenance.as_ref().and_then(|provenance| provenance.previous_tombstone);
-        let (floor, end) = (previous.map(Place::from), Some(tombstone.place()));
-        Self { projections, tenant, artifact: tombstone.artifact(), head, floor, end, undone }
+    ) -> Result<Self, ReadError> {
+        let Hiding { status_at, .. } = projections.hiding((tenant, artifact, &head), deletion).await?;
+        // The walk cannot meet the deletion that a tombstone has replaced.
+        let replaced = projections.tombstone(tenant, artifact)?.and_then(|fact| fact.provenance?.previous_tombstone);
+        let floor = replaced.filter(|replaced| *replaced < deletion).map(Place::from);
+        Ok(Self { projections, tenant, artifact, head, floor, end: Some(deletion.into()), status_at, undone })
     }
 
-    /// Folds the transitions between another deletion and a place, as `change` gives them. It goes back in time until `is_complete`.
+    /// Folds the facts before a place, as `change` gives them, where at least `deletion` applies. It goes back in time until `is_complete`.
     pub(super) async fn fold(
-        mut self,
+        self,
         deletion: Option<Timestamp>,
         before: Option<Place>,
         change: impl Fn(Fact) -> Fact,
-        is_complete: impl Fn(&Projection) -> bool,
+        is_complete: impl Fn(&mut Fold) -> bool,
     ) -> Result<(Projection, RefRows), ReadError> {
-        self.floor = deletion.map(Place::from);
-        let (mut projection, mut rows) = Projection::after_deletion(deletion);
-        let mut walk = self.walk(Direction::Backward, before);
-        while let Some(fact) = walk.next().await? {
-            projection.include(&mut rows, &change(fact));
+        let mut fold = Fold::new(deletion);
+        let between = (Between { after: fold.projection.floor(), before }, Direction::Backward);
+        let mut walk = Walk::new(self.projections, (self.tenant, self.artifact, &self.head), between, |_| true);
+        while let Some(fact) = walk.next().await?.filter(|fact| !fold.projection.hides(fact.place())) {
+            fold.include(&change(fact));
             // The caller judges by the head, which says nothing about later changes.
-            if walk.newest() == self.head.sequence && is_complete(&projection) {
+            if walk.newest() == self.head.sequence && is_complete(&mut fold) {
                 break;
             }
         }
         self.projections.wait_durable(walk.newest()).await?;
-        Ok((projection, rows))
+        if !self.projections.is_upgraded() {
+            fold.projection.forget_run();
+        }
+        Ok((fold.projection, fold.rows))
     }
 
     /// The transitions beyond a place, or all of them. Backward, the greatest place comes first.
@@ -248,10 +283,11 @@ impl<'a> Life<'a> {
             Direction::Backward => Between { after: self.floor, before: from.into_iter().chain(self.end).min() },
         };
         let is_wanted: fn(&Fact) -> bool = match self.undone {
-            Undone::LeftOut => |fact| fact.live_transition().is_some(),
-            Undone::Included => |fact| fact.transition().is_some(),
+            Undone::LeftOut => |fact| fact.live_transition().is_some() && !fact.is_remainder,
+            Undone::Included => |fact| fact.transition().is_some() && !fact.is_remainder,
         };
         Walk::new(self.projections, (self.tenant, self.artifact, &self.head), (between, direction), is_wanted)
+            .within_life_of(self.status_at)
     }
 
     async fn facts_where(&self, limit: usize, wanted: impl Fn(&Fact) -> bool) -> Result<Vec<Fact>, ReadError> {
@@ -288,7 +324,7 @@ impl<'a> Life<'a> {
             facts.push(fact);
         }
         self.projections.wait_durable(walk.newest()).await?;
-        let posted_status = |fact: &Fact| fact.transition()?.status.clone();
+        let posted_status = |fact: &Fact| fact.posted_status().cloned();
         let mut before_any_status = facts.iter().rev().take_while(|fact| status_of(fact).is_none());
         let mut status = match before_any_status.find(|fact| posted_status(fact).is_none()) {
             Some(callback) => self.status_at(callback.place()).await?,

@@ -27,6 +27,8 @@ pub(super) struct Walk<'a> {
     artifact: &'a ArtifactId,
     entries: Entries<'a>,
     is_wanted: fn(&Fact) -> bool,
+    /// The walk ends at a deletion before this place, unless that is undone.
+    last_life: Option<Place>,
     /// The first sequence and the row of the pack that was read last. The next fact is often in it too.
     pack: Option<(u64, Vec<u8>)>,
     newest: u64,
@@ -40,7 +42,12 @@ impl<'a> Walk<'a> {
         is_wanted: fn(&Fact) -> bool,
     ) -> Self {
         let entries = projections.entries(&layout::of_artifact(tenant, artifact), &head.history, between, direction);
-        Self { projections, tenant, artifact, entries, is_wanted, pack: None, newest: head.sequence }
+        Self { projections, tenant, artifact, entries, is_wanted, last_life: None, pack: None, newest: head.sequence }
+    }
+
+    /// Ends the walk at the deletion before a place, if one is given.
+    pub(super) fn within_life_of(self, place: Option<Place>) -> Self {
+        Self { last_life: place, ..self }
     }
 
     /// The greatest sequence of the head and of the facts that were read or passed over. A reader waits until it is durable.
@@ -54,6 +61,9 @@ impl<'a> Walk<'a> {
         while let Some((place, location)) = self.entries.next().transpose()? {
             let fact = self.follow(place, location)?;
             tokio::task::coop::consume_budget().await;
+            if Some(place) < self.last_life && fact.transition().is_none() && !fact.is_undone() {
+                break;
+            }
             if (self.is_wanted)(&fact) {
                 return Ok(Some(fact));
             }

@@ -3,6 +3,8 @@
 //! | table | key | value |
 //! |---|---|---|
 //! | Meta | `format`, `identity`, `clock`, `sequence`, `fingerprint`, `usage/` tenant, `peer/` node | a record each |
+//! | Meta | `uncounted/` tenant | the part of its usage that its quota leaves out |
+//! | Meta | `upgrade` | how far the upgrade to format 9 has come, and where in the log the corrected ages are |
 //! | Meta | `leaves`, `leaves/` first byte of a key | sequence of the checkpoint of leaves, and 256 of its leaves |
 //! | Meta | `note/` name | what others keep |
 //! | Meta | `reuse/` hash of tenant and artifact, `FactKey` | a content that lost to another under the same id |
@@ -15,7 +17,7 @@
 //! | Meta | `horizon` | what members of earlier versions have agreed to purge |
 //! | Meta | `binding`, `forget/` key of a head | a promise of theirs: removed |
 //! | Log | sequence of the first | a pack: facts of consecutive sequences, each with its tenant |
-//! | Identity | `FactKey`: hash of tenant and transition id, with the artifact if another has the id too, or of tenant and artifact for its tombstone | location: sequence, and offset in its pack |
+//! | Identity | `FactKey`: hash of tenant and transition id, with the artifact if another has the id too, or of tenant and artifact for its tombstone, with the stamp for a deletion | location: sequence, and offset in its pack |
 //! | Head | tenant 0 artifact | projection, its latest sequence, its newest history, its refs while they are few |
 //! | History | hash of tenant and artifact, place | location of an entry that is not in the head |
 //! | Ref | hash of tenant and artifact, hash of the ref's key | the ref's key and state, where they are not in the head |
@@ -54,6 +56,8 @@ pub(crate) const CLOCK: &[u8] = b"clock";
 pub(crate) const SEQUENCE: &[u8] = b"sequence";
 /// Meta: the fingerprint of all facts.
 pub(crate) const FINGERPRINT: &[u8] = b"fingerprint";
+/// Meta: how far the upgrade to format 9 has come.
+pub(crate) const UPGRADE: &[u8] = b"upgrade";
 /// Meta: the prefix of usages.
 pub(crate) const USAGE_PREFIX: &[u8] = b"usage/";
 
@@ -100,6 +104,11 @@ pub(crate) fn read_meta<Value: Default>(
 /// Meta: a tenant's usage.
 pub(crate) fn usage(tenant: &TenantId) -> Vec<u8> {
     [USAGE_PREFIX, tenant.as_str().as_bytes()].concat()
+}
+
+/// Meta: the part of a tenant's usage that its quota leaves out.
+pub(crate) fn uncounted(tenant: &TenantId) -> Vec<u8> {
+    [b"uncounted/", tenant.as_str().as_bytes()].concat()
 }
 
 /// Meta: the watermark of a peer's feed.

@@ -1,7 +1,9 @@
 //! Reads the state that an artifact had at some time, by folding its history up to then.
 
+use std::time::Duration;
+
 use plimsoll_domain::id::{ArtifactId, TenantId};
-use plimsoll_domain::projection::{DeletionThen, Fact, Place, ProducedRef, Projection, RefRows, Token};
+use plimsoll_domain::projection::{Fold, Place, ProducedRef, Projection, RefRows, Token};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::record::RecordError;
 use plimsoll_wire::record::v2::{self, StoredHead, StoredRefs};
@@ -9,6 +11,7 @@ use plimsoll_wire::record::v2::{self, StoredHead, StoredRefs};
 use crate::engine::Direction;
 use crate::error::ReadError;
 use crate::projection::history::{Life, Undone};
+use crate::projection::history_walk::{Between, Walk};
 use crate::projection::projections::{Projections, Whole, retry_if_moved};
 
 /// The most artifacts with an unknown past that a list names.
@@ -17,8 +20,6 @@ const NAMED_MAX: usize = 100;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct AsOf {
     pub time: UnixNanos,
-    /// The artifacts that were deleted by this time may be purged.
-    pub purge_cutoff: UnixNanos,
 }
 
 /// An artifact at some time.
@@ -107,51 +108,53 @@ impl Projections {
         as_of: AsOf,
         needed: Needed,
     ) -> Result<Then<Folded>, ReadError> {
-        let (tombstone, head) = self.tombstone_and_head(tenant, artifact)?;
+        let head = self.head(tenant, artifact)?.unwrap_or_default();
         let Some(token) = head.projection.token(artifact) else { return Ok(Then::Absent) };
         self.wait_durable(head.sequence).await?;
-        let then = DeletionThen::at(as_of.time, tombstone.as_ref());
-        let (deletion, may_be_purged) = match (then, &tombstone) {
-            (DeletionThen::Previous(deletion), Some(tombstone)) => {
-                (deletion, self.may_be_purged(tenant, tombstone, as_of.purge_cutoff).await?)
+        let is_same_life = head.projection.tombstone.is_none_or(|deletion| deletion.time <= as_of.time);
+        let mut deletion = Ok(head.projection.tombstone);
+        if !is_same_life {
+            deletion = self.tombstone(tenant, artifact)?.map_or(Ok(None), |fact| fact.deleted_by(as_of.time));
+            let is_forgotten = deletion.is_err() && as_of.time <= self.purge_cutoff();
+            if is_forgotten || self.is_purged_after((tenant, artifact, &head), as_of.time).await? {
+                return Ok(Then::Unknown);
             }
-            (DeletionThen::Present(deletion) | DeletionThen::Previous(deletion), _) => (deletion, false),
-            (DeletionThen::Unknown, _) => (None, as_of.time <= as_of.purge_cutoff.max(self.purged_until())),
-        };
-        if may_be_purged {
-            return Ok(Then::Unknown);
         }
         // Since its last deletion, an artifact has only gained fields. Once all of today's have a value, older transitions decide nothing.
-        let can_stop = needed == Needed::Values && deletion == head.projection.tombstone;
+        let can_stop = needed == Needed::Values && is_same_life;
         let fields = head.projection.deciding_places().count();
-        let is_complete = |folded: &Projection| can_stop && folded.deciding_places().count() == fields;
+        let present = head.projection.winner.clone();
+        let is_complete = |fold: &mut Fold| {
+            present.iter().for_each(|present| fold.share_run_of(present));
+            can_stop && fold.has_age() && fold.projection.deciding_places().count() == fields
+        };
         let life = Life::present(self, (tenant, artifact), head, Undone::LeftOut);
         let before = Some(Place::first_after(as_of.time));
-        let (projection, rows) = life.fold(deletion, before, |fact| fact, is_complete).await?;
-        Ok(match then {
+        let (projection, rows) = life.fold(deletion.unwrap_or_default(), before, |fact| fact, is_complete).await?;
+        Ok(match deletion {
             _ if !projection.is_visible() => Then::Absent,
-            DeletionThen::Unknown => Then::Unknown,
-            _ => Then::Known(Folded { projection, rows, token }),
+            Err(_) => Then::Unknown,
+            Ok(_) => Then::Known(Folded { projection, rows, token }),
         })
     }
 
-    /// Whether the transitions that a tombstone hides may have been purged.
-    pub(super) async fn may_be_purged(
+    /// Whether the transitions that the first deletion after a time hides may be purged.
+    async fn is_purged_after(
         &self,
-        tenant: &TenantId,
-        tombstone: &Fact,
-        cutoff: UnixNanos,
+        of: (&TenantId, &ArtifactId, &StoredHead),
+        time: UnixNanos,
     ) -> Result<bool, ReadError> {
-        let head = self.head(tenant, tombstone.artifact())?.unwrap_or_default();
-        let projection = head.projection.clone();
-        let cutoff = cutoff.max(self.purged_until());
-        let life = Life::hidden_by(self, tenant, tombstone, head, Undone::Included);
-        let mut walk = life.walk(Direction::Backward, None);
+        let later = (
+            Between { after: Some(Place::first_after(time.before(Duration::from_nanos(1)))), before: None },
+            Direction::Forward,
+        );
+        let mut walk = Walk::new(self, of, later, |fact| fact.deleted_at().is_some());
         while let Some(fact) = walk.next().await? {
-            if projection.disproves_purge(&fact, cutoff) {
-                return Ok(false);
+            if let Some(deletion) = fact.deleted_at().filter(|deletion| deletion.time > time) {
+                return self.may_be_purged(of, deletion).await;
             }
         }
-        Ok(true)
+        // The deletion that the head names was undone since.
+        Err(ReadError::Dangling { sequence: of.2.sequence })
     }
 }

@@ -25,6 +25,7 @@ use crate::projection::commit::request::{Delivery, Outcome, Reply, Request, Seri
 use crate::projection::commit::staging::{Known, Staging};
 use crate::projection::commit::writer::Writer;
 use crate::projection::cursor_cache::{Cursor, CursorEntry};
+use crate::projection::knowledge::Retention;
 use crate::projection::recoveries::ReadStart;
 use crate::projection::runs::Runs;
 use crate::projection::shared::{Progress, Shared};
@@ -62,6 +63,7 @@ pub struct Projections {
     pub(crate) stamps_ahead_max: Duration,
     pub(crate) horizon: Horizon,
     pub(super) runs: Arc<Runs>,
+    pub(super) retention: Retention,
 }
 
 impl std::fmt::Debug for Projections {
@@ -84,14 +86,16 @@ impl Projections {
     ) -> Result<(Self, Writer), FormatError> {
         let (format, identity) = format::open(&*engine, fresh)?;
         let (queue, requests) = mpsc::unbounded_channel();
-        let writer = Writer::open(engine, identity, options.clone(), Queue::new(requests))?;
+        let writer = Writer::open(engine, (format, identity), options.clone(), Queue::new(requests))?;
         let engine: Arc<dyn Engine> = Arc::clone(&writer.disk) as _;
         let shared = Arc::clone(&writer.shared);
         let horizon = layout::read_meta(&*engine, layout::HORIZON, v1::decode_horizon)?.reached;
         let admission = Arc::new(Admission::new());
         let stamps_ahead_max = options.stamps_ahead_max();
         let runs = Arc::new(Runs::load(&*engine)?);
-        let projections = Self { engine, shared, queue, admission, identity, format, stamps_ahead_max, horizon, runs };
+        let retention = Retention { period: options.retention, wall_clock: Arc::clone(&options.wall_clock) };
+        let projections =
+            Self { engine, shared, queue, admission, identity, format, stamps_ahead_max, horizon, runs, retention };
         Ok((projections, writer))
     }
 
@@ -100,8 +104,8 @@ impl Projections {
         self.identity
     }
 
-    pub const fn format(&self) -> Format {
-        self.format
+    pub fn format(&self) -> Format {
+        if self.is_upgraded() { Format::CURRENT } else { self.format }
     }
 
     /// How far the writer has come.
@@ -144,7 +148,7 @@ impl Projections {
         Ok(Enqueued { reply, writes, shared: Arc::clone(&self.shared) })
     }
 
-    /// Retires an artifact with a tombstone.
+    /// Deletes an artifact. It may also be one that only looks deleted, because its statuses are undone.
     pub async fn retire(
         &self,
         tenant: &TenantId,
@@ -346,8 +350,10 @@ impl Projections {
         Ok(in_artifact.is_some())
     }
 
+    /// What counts towards a tenant's quota.
     pub fn usage(&self, tenant: &TenantId) -> Result<StoredUsage, ReadError> {
-        layout::read_meta(&*self.engine, &layout::usage(tenant), v1::decode_usage)
+        let read = |key: Vec<u8>| layout::read_meta(&*self.engine, &key, v1::decode_usage);
+        Ok(read(layout::usage(tenant))?.without(read(layout::uncounted(tenant))?))
     }
 
     /// The fingerprint of all facts, as of the latest commit.

@@ -1,6 +1,6 @@
-//! Purges retired artifacts: their tombstones stay, and the transitions go that those have hidden for long enough.
+//! Purges retired artifacts: their deletions stay, and the transitions that those have hidden for long enough are removed or reduced.
 //!
-//! The rule is [`Projection::purges`](plimsoll_domain::projection::Projection::purges). Each store purges by itself, and ignores purged
+//! The rule is [`Projection::purge_of`](plimsoll_domain::projection::Projection::purge_of). Each store purges by itself, and ignores purged
 //! transitions that a peer sends back. If a tombstone arrives after the purge that was due for it, the writer purges its artifact.
 
 use std::sync::atomic::Ordering;
@@ -81,6 +81,6 @@ impl Projections {
         let Some((tenant, artifact)) = layout::names_of_head(key) else { return false };
         let staging = Staging::over(&self.engine);
         // A read may fail because the artifact has changed since its head was read: the writer checks again.
-        staging.purgeable_facts(&tenant, &artifact, head, until).next().is_some()
+        staging.purgeable_facts((&tenant, &artifact, head), until, self.is_upgraded()).next().is_some()
     }
 }

@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 
 use plimsoll_domain::id::{ArtifactId, Status, TenantId, TransitionId, UNDELETE_PREFIX};
-use plimsoll_domain::projection::{Fact, Place, Selection, Signature};
-use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_domain::projection::{Fact, Place, Repair, Selection, Signature};
+use plimsoll_domain::timestamp::Timestamp;
 
 use crate::engine::Direction;
 use crate::error::ReadError;
@@ -30,7 +30,7 @@ pub enum Remainder {
     ResolvedRef(TransitionId),
     /// A selected repeat has given this transition an earlier time.
     EarlierTime(TransitionId),
-    /// The deletion before a selected one applies again.
+    /// The deletion before a selected tombstone applies again. An earlier release has kept only its time, so it cannot be undone.
     EarlierDeletion,
     /// This transition of `undelete` may have copied the values of selected ones that are hidden.
     Undeleted(TransitionId),
@@ -39,23 +39,44 @@ pub enum Remainder {
 }
 
 impl Projections {
-    /// The artifacts whose selected deletions cannot be undone any more.
-    pub(super) async fn purged_deletions(
+    /// For each artifact, the latest of the selected deletions that cannot be undone any more.
+    pub(super) async fn purged_deletions<'a>(
         &self,
         tenant: &TenantId,
-        purge_cutoff: UnixNanos,
-        selected: &[Logged],
-    ) -> Result<Vec<(ArtifactId, Remainder)>, ReadError> {
-        let mut purged = Vec::new();
-        for Logged { fact, .. } in selected {
-            if fact.transition().is_none()
-                && !fact.is_undone()
-                && retry_if_moved(|| self.may_be_purged(tenant, fact, purge_cutoff)).await?
-            {
-                purged.push((fact.artifact().clone(), Remainder::Purged));
-            }
+        selected: impl Iterator<Item = &'a Fact>,
+    ) -> Result<BTreeMap<ArtifactId, Timestamp>, ReadError> {
+        let mut deletions = BTreeMap::<&ArtifactId, Vec<Timestamp>>::new();
+        for fact in selected.filter(|fact| fact.transition().is_none() && !fact.is_undone()) {
+            deletions.entry(fact.artifact()).or_default().push(fact.first);
+        }
+        let mut purged = BTreeMap::new();
+        for (artifact, mut stamps) in deletions {
+            stamps.sort_unstable();
+            let search = || async {
+                let head = self.head(tenant, artifact)?.unwrap_or_default();
+                self.latest_purged((tenant, artifact, &head), &stamps).await
+            };
+            purged.extend(retry_if_moved(search).await?.map(|stamp| (artifact.clone(), stamp)));
         }
         Ok(purged)
+    }
+
+    /// Why a repair leaves a selected deletion as it is, if it does. `purged` is from [`Self::purged_deletions`].
+    pub(super) fn left_deletion(
+        &self,
+        repair: &Repair,
+        fact: &Fact,
+        purged: &BTreeMap<ArtifactId, Timestamp>,
+    ) -> Option<Remainder> {
+        match repair {
+            _ if fact.transition().is_some() => None,
+            Repair::Undo if !fact.is_undone() && Some(&fact.first) <= purged.get(fact.artifact()) => {
+                Some(Remainder::Purged)
+            }
+            // A redo would destroy the history of a living artifact, with no time to take it back.
+            Repair::Redo if fact.is_undone() && fact.first.time <= self.purge_cutoff() => Some(Remainder::OldDeletion),
+            _ => None,
+        }
     }
 
     pub(super) async fn repeated_statuses(
@@ -109,14 +130,6 @@ impl Projections {
             }
         }
         Ok(repeat)
-    }
-
-    /// The undone deletions that are due for their purge. A redo would destroy the history of a living artifact, with no time to take it back.
-    pub(super) fn old_deletions(&self, purge_cutoff: UnixNanos, selected: &[Logged]) -> Vec<(ArtifactId, Remainder)> {
-        let cutoff = purge_cutoff.max(self.purged_until());
-        let deletions = selected.iter().map(|write| &write.fact).filter(|fact| fact.transition().is_none());
-        let old = deletions.filter(|fact| fact.is_undone() && fact.first.time <= cutoff);
-        old.map(|fact| (fact.artifact().clone(), Remainder::OldDeletion)).collect()
     }
 
     /// What stays of an undo because an artifact was deleted before, or was undeleted since.

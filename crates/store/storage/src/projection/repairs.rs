@@ -3,15 +3,16 @@
 //! The selection is read outside the writer, so posts go on meanwhile. Each fact is amended by itself, and amending it twice changes
 //! nothing. So a repair can stop anywhere, and be repeated.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use plimsoll_domain::id::{ArtifactId, NodeId, TenantId};
-use plimsoll_domain::projection::{Effect, Fact, Field, Projection, Repair, Selection, Signature};
-use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
+use plimsoll_domain::id::{ArtifactId, TenantId};
+use plimsoll_domain::projection::{Effect, Fact, Field, Projection, Repair, Selection};
 
+use crate::engine::Direction;
 use crate::error::{ReadError, WriteError};
 use crate::projection::commit::request::{RepairOrder, Target, Work};
 use crate::projection::history::{Life, Undone};
+use crate::projection::history_walk::{Between, Walk};
 use crate::projection::projections::{Projections, WhenFull, retry_if_moved};
 use crate::projection::remainders::{Remainder, remainders_of_repeats};
 use crate::projection::write_log::{LogOrder, Logged};
@@ -25,8 +26,6 @@ const EXAMPLES_MAX: usize = 5;
 pub struct RepairJob {
     pub order: RepairOrder,
     pub selection: Selection,
-    /// The artifacts that were deleted by this time may be purged.
-    pub purge_cutoff: UnixNanos,
     pub mode: RepairMode,
 }
 
@@ -43,6 +42,8 @@ pub struct RepairStep {
     pub unchanged: u64,
     pub examples: Vec<(ArtifactId, Example)>,
     pub remainders: Vec<(ArtifactId, Remainder)>,
+    /// The artifacts of this step that an undo has left without a status. Their transitions are purged only if they are deleted.
+    pub left_without_status: Vec<ArtifactId>,
     /// The sequence after which the next step begins.
     pub next: Option<u64>,
 }
@@ -66,15 +67,7 @@ impl Projections {
         let (mut selected, repeated): (Vec<Logged>, Vec<Logged>) =
             page.writes.into_iter().partition(|write| job.selection.matches(&write.fact));
         selected.retain(|write| effect_on(write) != Effect::None);
-        let left_alone = match job.order.repair {
-            Repair::Undo => self.purged_deletions(tenant, job.purge_cutoff, &selected).await?,
-            Repair::Redo => self.old_deletions(job.purge_cutoff, &selected),
-            Repair::Erase(_) => Vec::new(),
-        };
-        for (artifact, remainder) in left_alone {
-            selected.retain(|write| write.fact.transition().is_some() || *write.fact.artifact() != artifact);
-            step.remainders.push((artifact, remainder));
-        }
+        step.remainders.extend(self.leave_out_deletions(tenant, &job.order.repair, &mut selected).await?);
         if job.order.repair == Repair::Undo {
             step.remainders.extend(repeated.iter().flat_map(|write| remainders_of_repeats(write, &job.selection)));
             step.remainders.extend(self.repeated_statuses(tenant, &job.selection, &selected).await?);
@@ -85,8 +78,12 @@ impl Projections {
         step.unchanged = (selected.len() - changing.len()) as u64;
         match job.mode {
             RepairMode::Apply => {
-                selected.retain(|write| job.order.stamps(effect_on(write)));
-                let replaced = self.amend(tenant, &job.order, &selected).await?;
+                let stamped = selected.iter().filter(|write| job.order.stamps(effect_on(write)));
+                let targets = stamped.map(|write| Target::of(&write.fact)).collect();
+                let replaced = self.amend(tenant, &job.order, targets).await?;
+                if job.order.repair == Repair::Undo {
+                    step.left_without_status = self.without_status(tenant, &selected).await?;
+                }
                 step.changed = step.changed.saturating_sub(replaced);
                 if replaced > 0 {
                     step.next = Some(page.reached);
@@ -98,12 +95,49 @@ impl Projections {
         Ok(step)
     }
 
-    /// Returns how many of the writes were replaced or purged since they were read.
-    async fn amend(&self, tenant: &TenantId, order: &RepairOrder, writes: &[Logged]) -> Result<u64, WriteError> {
-        if writes.is_empty() {
+    /// Takes the deletions that a repair has to leave as they are out of the selected writes. Returns why, once for each artifact.
+    async fn leave_out_deletions(
+        &self,
+        tenant: &TenantId,
+        repair: &Repair,
+        selected: &mut Vec<Logged>,
+    ) -> Result<BTreeMap<ArtifactId, Remainder>, ReadError> {
+        let purged = match repair {
+            Repair::Undo => self.purged_deletions(tenant, selected.iter().map(Logged::fact)).await?,
+            Repair::Redo | Repair::Erase(_) => BTreeMap::new(),
+        };
+        let mut left = BTreeMap::new();
+        selected.retain(|Logged { fact, .. }| {
+            let Some(remainder) = self.left_deletion(repair, fact, &purged) else { return true };
+            left.insert(fact.artifact().clone(), remainder);
+            false
+        });
+        Ok(left)
+    }
+
+    /// The artifacts that have no status now, and undone ones among these writes that no deletion hides.
+    async fn without_status(&self, tenant: &TenantId, undone: &[Logged]) -> Result<Vec<ArtifactId>, ReadError> {
+        let mut latest = BTreeMap::new();
+        for fact in undone.iter().map(Logged::fact).filter(|fact| fact.posted_status().is_some()) {
+            let place = latest.entry(fact.artifact()).or_insert_with(|| fact.place());
+            *place = fact.place().max(*place);
+        }
+        let mut artifacts = Vec::new();
+        for (artifact, place) in latest {
+            let projection = self.head(tenant, artifact)?.unwrap_or_default().projection;
+            if !projection.is_visible() && !projection.hides(place) {
+                artifacts.push(artifact.clone());
+            }
+            tokio::task::coop::consume_budget().await;
+        }
+        Ok(artifacts)
+    }
+
+    /// Returns how many of the targets were replaced or purged since they were read.
+    async fn amend(&self, tenant: &TenantId, order: &RepairOrder, targets: Vec<Target>) -> Result<u64, WriteError> {
+        if targets.is_empty() {
             return Ok(0);
         }
-        let targets = writes.iter().map(|write| Target::of(&write.fact)).collect();
         let mut replaced = 0;
         for outcome in self.write(Work::Repair(tenant.clone(), order.clone(), targets), WhenFull::Wait).await? {
             match outcome {
@@ -137,21 +171,23 @@ impl Projections {
 
     /// Folds an artifact as it would be after the repair.
     async fn try_out(&self, tenant: &TenantId, job: &RepairJob, artifact: &ArtifactId) -> Result<Example, ReadError> {
-        let stamp = Timestamp { time: UnixNanos::new(u64::MAX), node: NodeId::new(0) };
-        let repaired = |fact: Fact| match job.selection.matches(&fact) {
-            true => job.order.repair.apply(&fact, Signature { stamp, author: job.order.author.clone() }),
-            false => fact,
-        };
-        let (tombstone, head) = self.tombstone_and_head(tenant, artifact)?;
-        let deletion = match tombstone {
-            Some(fact) if !fact.is_undone() && self.may_be_purged(tenant, &fact, job.purge_cutoff).await? => {
-                fact.deleted_at()
+        let head = self.head(tenant, artifact)?.unwrap_or_default();
+        let mut deletions = Vec::new();
+        if head.projection.tombstone.is_some() {
+            let all = (Between::default(), Direction::Backward);
+            let mut walk = Walk::new(self, (tenant, artifact, &head), all, |fact| fact.transition().is_none());
+            while let Some(fact) = walk.next().await? {
+                deletions.push(fact);
             }
-            tombstone => tombstone.and_then(|fact| repaired(fact).deleted_at()),
-        };
+        }
+        let purged = self.purged_deletions(tenant, deletions.iter()).await?;
+        let RepairOrder { repair, author, .. } = &job.order;
+        let is_repaired =
+            |fact: &Fact| job.selection.matches(fact) && self.left_deletion(repair, fact, &purged).is_none();
+        let repaired = |fact: Fact| if is_repaired(&fact) { repair.try_on(&fact, author) } else { fact };
         let before = Box::new(head.projection.clone());
         let life = Life::present(self, (tenant, artifact), head, Undone::Included);
-        let (after, _) = life.fold(deletion, None, repaired, |_| false).await?;
+        let (after, _) = life.fold(None, None, repaired, |_| false).await?;
         Ok(Example::Merged { before, after: Box::new(after) })
     }
 }

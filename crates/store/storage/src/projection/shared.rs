@@ -1,6 +1,7 @@
 //! The state that the writer publishes to readers: the durable sequence, cursors, fingerprints and counters.
 
 use std::collections::BTreeMap;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::{Mutex, RwLock};
@@ -97,6 +98,10 @@ pub(crate) struct Shared {
     /// Set by the writer when a tombstone from before that cut-off arrives.
     pub(crate) has_late_tombstone: AtomicBool,
     pub(crate) compactions: Compactions,
+    /// Whether the store has the current format. Only the writer sets it.
+    pub(crate) is_upgraded: AtomicBool,
+    /// Tells whether no member runs the previous release.
+    pub(crate) upgrade_gate: OnceLock<Box<dyn Fn() -> bool + Send + Sync>>,
     /// The time that the writer spends on groups.
     pub(crate) writing: Stopwatch,
     /// The time that the syncer spends on groups.
@@ -138,6 +143,8 @@ impl Shared {
             last_erasure: AtomicU64::new(0),
             purged_until: AtomicU64::new(0),
             has_late_tombstone: AtomicBool::new(false),
+            is_upgraded: AtomicBool::new(false),
+            upgrade_gate: OnceLock::new(),
             compactions,
             writing: Stopwatch::default(),
             syncing: Stopwatch::default(),
@@ -216,6 +223,10 @@ impl Shared {
 
     pub(crate) fn fence(&self) -> Option<Fence> {
         *self.fence.read()
+    }
+
+    pub(crate) fn may_upgrade(&self) -> bool {
+        self.upgrade_gate.get().is_some_and(|is_allowed| is_allowed())
     }
 
     pub(crate) fn purged_until(&self) -> UnixNanos {

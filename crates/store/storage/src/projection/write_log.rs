@@ -41,6 +41,12 @@ pub struct Logged {
     pub repeats: Repeats,
 }
 
+impl Logged {
+    pub(super) const fn fact(&self) -> &Fact {
+        &self.fact
+    }
+}
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogPage {
     pub writes: Vec<Logged>,
@@ -230,7 +236,7 @@ impl<'a> Collector<'a> {
     }
 
     fn offer(&mut self, sequence: u64, fact: Fact) -> Result<(), ReadError> {
-        if !self.selection.matches_names(&fact) {
+        if fact.is_remainder || !self.selection.matches_names(&fact) {
             return Ok(());
         }
         let repeats = self.projections.repeats_of(self.tenant, &fact)?;

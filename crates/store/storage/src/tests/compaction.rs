@@ -99,12 +99,7 @@ async fn erase(store: &Fixture, text: &str) {
     let repair = Repair::Erase(Erasure { fields: [].into(), containing: Some(text.into()) });
     let started_at = store.projections.progress().latest;
     let order = RepairOrder { repair, author: author(), started_at, is_current: true };
-    let job = RepairJob {
-        order,
-        selection: Selection::default(),
-        purge_cutoff: UnixNanos::default(),
-        mode: RepairMode::Apply,
-    };
+    let job = RepairJob { order, selection: Selection::default(), mode: RepairMode::Apply };
     store.projections.repair(&store.tenant, &job, 0).await.unwrap();
 }
 

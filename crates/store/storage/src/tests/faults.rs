@@ -72,7 +72,7 @@ async fn a_retirement_that_cannot_be_decided_leaves_nothing() {
     let reads = fail_each_read(async |store| {
         vec![store.projections.retire(&store.tenant, artifact("a"), Expectation::Any, author()).await]
     });
-    assert!(reads.await >= 5, "head, tombstone, its pack, usage and refs are read");
+    assert!(reads.await >= 4, "head, usage, its uncounted part and refs are read");
 }
 
 #[tokio::test(start_paused = true)]
@@ -136,7 +136,7 @@ async fn a_purge_that_cannot_be_finished_goes_on_later() {
         anti_entropy::check(&store);
         assert_eq!(store.token("a").await, None);
         store.projections.purge(store.moment()).await.unwrap();
-        assert_eq!(store.projections.fingerprint().unwrap().count, 1, "read {nth}");
+        assert_eq!(store.projections.fingerprint().unwrap().count, 2, "only the deletions are left: read {nth}");
         anti_entropy::check(&store);
         if was_whole {
             return assert!(nth > 5, "heads, facts, packs and usage are read");

@@ -4,10 +4,10 @@ use plimsoll_wire::record::v1;
 
 use super::*;
 use crate::engine::{Batch, Table};
-use crate::format::{CURRENT, FormatError, OLDEST};
+use crate::format::{CURRENT, FormatError, OLDEST, PREVIOUS};
 use crate::projection::layout;
 
-fn set_format(engine: &Memory, number: u64) {
+pub(super) fn set_format(engine: &Memory, number: u64) {
     let mut batch = Batch::default();
     batch.put(Table::Meta, layout::FORMAT.to_vec(), v1::encode_number(number));
     engine.commit(batch).unwrap();
@@ -53,8 +53,8 @@ async fn each_released_format_is_opened_and_only_labelling_changes_it() {
         assert_eq!(opened_format(), CURRENT, "a new store");
         set_format(&engine, format);
         assert_eq!([opened_format(), opened_format()], [format; 2]);
-        crate::format::label_current(&engine, fresh).unwrap();
-        assert_eq!(opened_format(), CURRENT);
+        crate::format::label_previous(&engine, fresh).unwrap();
+        assert_eq!(opened_format(), format.max(PREVIOUS));
     }
 }
 

@@ -107,7 +107,7 @@ pub(super) async fn check(store: &Fixture, page: usize) {
 async fn entries(store: &Fixture, id: &ArtifactId) -> Vec<Timestamp> {
     let head = store.projections.head(&store.tenant, id).unwrap().unwrap();
     let staging = Staging::over(&store.projections.engine);
-    staging.facts_of(&store.tenant, id, &head.history).map(|fact| fact.unwrap().first).collect()
+    staging.facts_of(&store.tenant, id, &head.history, None).map(|fact| fact.unwrap().first).collect()
 }
 
 async fn history(store: &Fixture, id: &ArtifactId, page: usize) -> Vec<String> {
@@ -206,6 +206,7 @@ fn an_entry_older_than_the_spilled_ones_goes_to_the_history_table() {
 #[tokio::test]
 async fn a_version_1_artifact_stays_readable_and_writable() {
     let engine = Memory::new();
+    crate::format::label_previous(&engine, StoredIdentity { node: NodeId::new(7), incarnation: 9 }).unwrap();
     let store = Fixture::on(Arc::new(engine.clone()));
     store.accept(draft("a-0", "hidden", "x")).await;
     store.projections.retire(&store.tenant, artifact("a-0"), Expectation::Any, author()).await.unwrap();
@@ -215,6 +216,8 @@ async fn a_version_1_artifact_stays_readable_and_writable() {
     store.close();
     as_of_version_1(&engine, &TenantId::parse("acme").unwrap(), &artifact("a-0"));
     let store = Fixture::on(Arc::new(engine.clone()));
+    store.projections.allow_upgrade_if(|| true);
+    assert!(store.projections.upgrade().await.unwrap());
     check(&store, 2).await;
     assert!(store.accept(with_refs(draft("a-0", "t-1", "x"), vec![pending("1")])).await.repeated);
     store.accept(with_refs(draft("a-0", "t-3", "y"), vec![resolved("1", 7), pending("9")])).await;
@@ -229,8 +232,8 @@ async fn a_version_1_artifact_stays_readable_and_writable() {
     let mut counted = Fingerprint::default();
     log_of(&store).iter().for_each(|(_, fact)| counted.add(&store.tenant, fact));
     assert_eq!(store.projections.fingerprint().unwrap(), counted);
-    let tombstones = log_of(&store).into_iter().filter(|(_, fact)| fact.transition().is_none());
-    assert_eq!(tombstones.count(), 1);
+    let deletions = log_of(&store).into_iter().filter(|(_, fact)| fact.transition().is_none());
+    assert_eq!(deletions.count(), 2);
 }
 
 /// A feed that is longer than a page, of packs that are cut by its ends.

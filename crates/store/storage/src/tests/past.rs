@@ -9,7 +9,7 @@ use super::*;
 use crate::projection::{AsOf, Then, Whole};
 
 fn at(time: UnixNanos) -> AsOf {
-    AsOf { time, purge_cutoff: UnixNanos::default() }
+    AsOf { time }
 }
 
 /// The status then, `absent` or `unknown`. A list must agree.
@@ -69,7 +69,7 @@ async fn a_late_post_changes_the_past_and_an_undone_one_is_not_in_it() {
 }
 
 #[tokio::test]
-async fn the_past_is_unknown_after_a_purge_and_before_the_last_two_deletions() {
+async fn the_past_is_unknown_only_after_a_purge() {
     let store = Fixture::memory();
     let mut times = Vec::new();
     for status in ["one", "two"] {
@@ -79,11 +79,9 @@ async fn the_past_is_unknown_after_a_purge_and_before_the_last_two_deletions() {
         store.retire("a").await;
     }
     let times = [times[0], times[1], times[2], times[3], pause(&store)];
-    assert_eq!(statuses_at(&store, times).await, ["absent", "unknown", "absent", "two", "absent"]);
-    // Other members may have purged it.
-    assert_eq!(status_then(&store, AsOf { time: times[3], purge_cutoff: times[4] }).await, "unknown");
+    assert_eq!(statuses_at(&store, times).await, ["absent", "one", "absent", "two", "absent"]);
     store.repair(Repair::Undo, deletion_of("a")).await;
-    assert_eq!(statuses_at(&store, times).await, ["absent", "unknown", "absent", "two", "two"]);
+    assert_eq!(statuses_at(&store, times).await, ["absent", "one", "one", "two", "two"]);
     store.repair(Repair::Redo, deletion_of("a")).await;
     store.projections.purge(store.moment()).await.unwrap();
     assert_eq!(statuses_at(&store, times).await, ["unknown", "unknown", "unknown", "unknown", "absent"]);
@@ -111,7 +109,7 @@ proptest! {
             let store = Fixture::memory();
             let mut seen = Vec::new();
             for (at, act) in acts.iter().enumerate() {
-                let mut posted = draft("a", &format!("t-{at}"), &format!("s-{at}"));
+                let mut posted = draft("a", &format!("t-{at}"), &format!("s-{}", act % 2));
                 match act {
                     0 | 1 => drop(store.projections.retire(&store.tenant, artifact("a"), Expectation::Any, author()).await),
                     2 => store.projections.purge(store.moment()).await.unwrap(),
@@ -125,13 +123,12 @@ proptest! {
             }
             let deletions = acts.iter().filter(|act| **act < 2).count();
             for (time, whole) in seen {
-                let purge_cutoff = store.projections.purged_until();
-                let as_of = AsOf { time, purge_cutoff };
+                let as_of = at(time);
                 status_then(&store, as_of).await;
                 match store.projections.projection_as_of(&store.tenant, &artifact("a"), as_of).await.unwrap() {
                     Then::Known(then) => assert_eq!(whole.map(|whole| Whole { token: then.token, ..whole }), Some(then)),
                     Then::Absent => assert_eq!(whole, None),
-                    Then::Unknown => assert!(deletions > 1 || (deletions == 1 && acts.contains(&2))),
+                    Then::Unknown => assert!(deletions > 0 && acts.contains(&2)),
                 }
             }
         });

@@ -74,7 +74,7 @@ async fn purging_removes_retired_transitions_and_leaves_reads_unchanged() {
     let before = tokens(&store).await;
     store.projections.purge(until).await.unwrap();
     assert_eq!((store.facts_here(), store.projections.purged_transitions()), (8, 2));
-    assert_eq!(store.projections.usage(&store.tenant).unwrap().facts, 8);
+    assert_eq!(store.projections.usage(&store.tenant).unwrap().facts, 5, "deletions do not count");
     assert_eq!(tokens(&store).await, before);
     let history = store.projections.history(&store.tenant, &artifact("back"), None, 9).await.unwrap().unwrap();
     assert_eq!(history.items.len(), 1);
@@ -210,7 +210,7 @@ async fn a_feed_reaches_its_end_when_its_last_transitions_are_purged() {
     let end = store.projections.position();
     let begin = Position { sequence: 0, ..end };
     let page = store.facts(begin).await.unwrap();
-    assert_eq!((page.facts.len(), page.up_to), (1, end.sequence));
+    assert_eq!((page.facts.len(), page.up_to), (2, end.sequence));
     assert_eq!(store.changes(begin).await.up_to, end.sequence);
     store.close();
 }

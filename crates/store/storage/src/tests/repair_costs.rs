@@ -118,7 +118,7 @@ async fn reads_let_other_tasks_run_while_they_pass_undone_writes() {
     import(&counted.store, repeats(1_500)).await;
     counted.store.repair(Repair::Undo, by("ci")).await;
     let id = artifact("a");
-    let as_of = AsOf { time: UnixNanos::new(u64::MAX - 1), purge_cutoff: UnixNanos::default() };
+    let as_of = AsOf { time: UnixNanos::new(u64::MAX - 1) };
     let turns = [
         counted.longest_turn(projections.history(tenant, &id, None, 100)).await,
         counted.longest_turn(projections.visible_facts(tenant, &id, 100, |_| true)).await,
@@ -163,7 +163,7 @@ fn a_read_of_the_past_goes_on_when_an_erasure_moves_its_facts() {
     for draft in repeats(usize::try_from(WRITES).unwrap()) {
         block_on(store.accept(draft));
     }
-    let as_of = AsOf { time: UnixNanos::new(u64::MAX - 1), purge_cutoff: UnixNanos::default() };
+    let as_of = AsOf { time: UnixNanos::new(u64::MAX - 1) };
     let read = || block_on(store.projections.projection_as_of(&store.tenant, &artifact("a"), as_of));
     let then = thread::scope(|scope| {
         let reader = thread::Builder::new().name("reader".into()).spawn_scoped(scope, read).unwrap();

@@ -9,7 +9,7 @@ impl Fixture {
     pub(super) fn job(&self, repair: Repair, selection: Selection) -> RepairJob {
         let started_at = self.projections.progress().latest;
         let order = RepairOrder { repair, author: Author::parse("operator").unwrap(), started_at, is_current: true };
-        RepairJob { order, selection, purge_cutoff: UnixNanos::default(), mode: RepairMode::Apply }
+        RepairJob { order, selection, mode: RepairMode::Apply }
     }
 
     /// Takes all steps, and adds them up.
@@ -162,15 +162,14 @@ async fn a_deletion_is_undone_with_its_age_even_after_a_later_post() {
 #[tokio::test]
 async fn the_deletion_of_a_purged_artifact_stays_and_is_named() {
     for is_purged_here in [true, false] {
-        let store = Fixture::memory();
+        let retention = if is_purged_here { Duration::MAX } else { Duration::from_secs(20) };
+        let store = Fixture::with(Arc::new(Memory::new()), |options| options.retention = retention);
         store.accept(draft("a", "t", "new")).await;
         store.retire("a").await;
         store.pass(60);
-        let mut job = store.job(Repair::Undo, deletion_of("a"));
+        let job = store.job(Repair::Undo, deletion_of("a"));
         if is_purged_here {
             store.projections.purge(store.moment()).await.unwrap();
-        } else {
-            job.purge_cutoff = store.moment();
         }
         let step = store.run(&job).await;
         assert_eq!((step.changed, step.remainders), (0, vec![(artifact("a"), Remainder::Purged)]));
@@ -178,7 +177,7 @@ async fn the_deletion_of_a_purged_artifact_stays_and_is_named() {
 }
 
 #[tokio::test]
-async fn a_transition_that_is_undone_or_erased_is_never_purged() {
+async fn a_transition_that_is_undone_or_erased_is_reduced_by_a_purge() {
     let store = Fixture::memory();
     store.accept_from("bot", draft("a", "undone", "new")).await;
     store.accept(titled(draft("a", "erased", "new"), "hunter2")).await;
@@ -187,8 +186,15 @@ async fn a_transition_that_is_undone_or_erased_is_never_purged() {
     store.repair(Repair::Erase(Erasure { fields: [Field::Title].into(), containing: None }), by("ci")).await;
     store.retire("a").await;
     store.pass(60);
-    store.projections.purge(store.moment()).await.unwrap();
-    assert_eq!(store.projections.purged_transitions(), 1);
+    let full_copies = store.all().await;
+    for _ in 0..2 {
+        store.projections.purge(store.moment()).await.unwrap();
+        assert_eq!(store.projections.purged_transitions(), 3);
+        let again = store.projections.absorb(full_copies.clone()).await.unwrap();
+        assert!(again.iter().all(|outcome| outcome.as_ref().unwrap().repeated));
+    }
+    assert_eq!(store.all().await.iter().filter(|stored| stored.fact.is_remainder).count(), 2);
+    assert_eq!(store.repair(Repair::Redo, by("bot")).await.changed, 0, "the log does not list a remainder");
     assert!(store.accept(titled(draft("a", "erased", "new"), "hunter2")).await.repeated);
     assert_eq!(store.shown("a").await, None);
 }

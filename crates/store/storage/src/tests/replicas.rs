@@ -224,7 +224,7 @@ proptest! {
                 log.iter().for_each(|(_, fact)| counted.add(&store.tenant, fact));
                 assert_eq!(counted, fingerprint, "the fingerprint is that of the log");
                 let usage = store.projections.usage(&store.tenant).unwrap();
-                assert_eq!(usage.facts, fingerprint.count);
+                assert_eq!(usage.facts, log.iter().filter(|(_, fact)| fact.transition().is_some()).count() as u64);
             }
             for at in 0..ARTIFACTS {
                 let id = format!("a-{at}");
@@ -336,7 +336,7 @@ fn kept(facts: &[Fact]) -> Vec<Fact> {
             .and_modify(|standing| match fact.body {
                 Body::Transition(_) => *standing = standing.join(fact).fact,
                 Body::Tombstone(_) if standing.first < fact.first => *standing = fact.clone(),
-                Body::Tombstone(_) => {}
+                Body::Tombstone(_) | Body::Deletion(_) => {}
             })
             .or_insert_with(|| fact.clone());
     }

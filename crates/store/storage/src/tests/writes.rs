@@ -207,7 +207,7 @@ async fn a_full_disk_aborts_a_series() {
 }
 
 #[tokio::test]
-async fn tombstones_do_not_pile_up() {
+async fn each_deletion_is_stored() {
     let store = Fixture::memory();
     for at in 0..3 {
         store.accept(draft("spec", &format!("t-{at}"), "a")).await;
@@ -215,8 +215,8 @@ async fn tombstones_do_not_pile_up() {
     }
     let log = packs::log_of(&store);
     assert_eq!(log.last().map(|(sequence, _)| *sequence), Some(6));
-    let tombstones = log.iter().filter(|(_, fact)| fact.transition().is_none());
-    assert_eq!(tombstones.count(), 1);
+    let deletions = log.iter().filter(|(_, fact)| fact.transition().is_none());
+    assert_eq!(deletions.count(), 3);
 }
 
 #[tokio::test]

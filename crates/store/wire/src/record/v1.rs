@@ -1,7 +1,7 @@
 //! Version 1 of the stored records.
 //!
 //! For each: the type as `domain` or the store knows it, and a pair of functions that write and read its bytes. Those of facts
-//! also write and read the versions [3](super::v3), [4](super::v4), [5](super::v5) and [6](super::v6).
+//! also write and read the versions from [3](super::v3) to [7](super::v7).
 
 mod horizon;
 
@@ -18,6 +18,7 @@ use super::v3::{self, FactV3};
 use super::v4::{self, FactV4};
 use super::v5::{self, FactV5};
 use super::v6::{self, FactV6};
+use super::v7;
 use super::{RecordError, decode, decode_first, decode_start, decode_tail, encode, schema_of};
 use crate::compact;
 
@@ -58,6 +59,24 @@ pub struct StoredUsage {
     pub bytes: u64,
 }
 
+impl StoredUsage {
+    /// That of one fact.
+    pub fn of(tenant: &TenantId, fact: &Fact) -> Self {
+        Self { facts: 1, bytes: encode_fact(tenant, fact).len() as u64 }
+    }
+
+    #[must_use]
+    pub const fn and(self, other: Self) -> Self {
+        Self { facts: self.facts + other.facts, bytes: self.bytes + other.bytes }
+    }
+
+    /// It stops at zero, because the usage of a store that was migrated from format 2 may be inexact.
+    #[must_use]
+    pub const fn without(self, other: Self) -> Self {
+        Self { facts: self.facts.saturating_sub(other.facts), bytes: self.bytes.saturating_sub(other.bytes) }
+    }
+}
+
 /// How far a node has merged the feed of another.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoredWatermark {
@@ -88,6 +107,9 @@ struct FactV1<'a> {
 enum BodyV1<'a> {
     Transition { artifact: &'a str, id: &'a str, status: &'a str, refs: Vec<RefV1<'a>> },
     Tombstone { artifact: &'a str },
+    // These two exist from version 7 on.
+    Deletion { artifact: &'a str },
+    Remainder { artifact: &'a str, id: &'a str },
 }
 
 #[derive(Serialize, Deserialize)]
@@ -154,6 +176,7 @@ impl TryFrom<WinnerV1<'_>> for Winner {
             transition: TransitionId::parse(winner.transition)?,
             status: Status::parse(winner.status)?,
             posted_since: None,
+            run_start: None,
         })
     }
 }
@@ -243,6 +266,9 @@ impl From<RefV1<'_>> for RefDraft {
 
 pub fn encode_fact(tenant: &TenantId, fact: &Fact) -> Vec<u8> {
     let body = match &fact.body {
+        Body::Transition(transition) if fact.is_remainder => {
+            BodyV1::Remainder { artifact: transition.artifact.as_str(), id: transition.id.as_str() }
+        }
         Body::Transition(transition) => BodyV1::Transition {
             artifact: transition.artifact.as_str(),
             id: transition.id.as_str(),
@@ -250,11 +276,13 @@ pub fn encode_fact(tenant: &TenantId, fact: &Fact) -> Vec<u8> {
             refs: transition.refs().iter().map(RefV1::from).collect(),
         },
         Body::Tombstone(artifact) => BodyV1::Tombstone { artifact: artifact.as_str() },
+        Body::Deletion(artifact) => BodyV1::Deletion { artifact: artifact.as_str() },
     };
     let base = FactV1 { tenant: tenant.as_str(), first: fact.first.into(), last: fact.last.into(), body };
-    if let Some(amended) = FactV6::of(fact) {
+    if v6::is_needed_for(fact) || v7::is_needed_for(fact) {
+        let schema = if v7::is_needed_for(fact) { v7::SCHEMA } else { v6::SCHEMA };
         let (texts, named) = (FactV4::of(fact).unwrap_or_default(), FactV5::of(fact).unwrap_or_default());
-        return encode(v6::SCHEMA, &(base, FactV3::of(fact), texts, amended, named));
+        return encode(schema, &(base, FactV3::of(fact), texts, FactV6::of(fact), named));
     }
     if let Some(named) = FactV5::of(fact) {
         return encode(v5::SCHEMA, &(base, FactV3::of(fact), FactV4::of(fact).unwrap_or_default(), named));
@@ -270,9 +298,9 @@ pub fn decode_fact(value: &[u8]) -> Result<StoredFact, RecordError> {
     let mut since = None;
     let mut amended = None;
     let (FactV1 { tenant, first, last, body }, added, metadata) = match schema_of(value) {
-        Some(v6::SCHEMA) => {
+        Some(schema @ (v6::SCHEMA | v7::SCHEMA)) => {
             let ((base, added, texts, of_v6), rest): ((_, FactV3<'_>, FactV4<'_>, FactV6<'_>), _) =
-                decode_start(v6::SCHEMA, value)?;
+                decode_start(schema, value)?;
             let mut metadata = texts.into_metadata()?;
             since = decode_tail::<FactV5<'_>>(rest)?.add_to(&mut metadata)?;
             amended = Some(of_v6);
@@ -292,6 +320,7 @@ pub fn decode_fact(value: &[u8]) -> Result<StoredFact, RecordError> {
         _ => (decode(SCHEMA, value)?, None, Metadata::default()),
     };
     let may_be_empty = amended.as_ref().is_some_and(FactV6::has_erasures) && metadata.is_empty() && since.is_none();
+    let is_remainder = matches!(body, BodyV1::Remainder { .. });
     let body = match body {
         BodyV1::Transition { artifact, id, status, refs } if may_be_empty && status.is_empty() && refs.is_empty() => {
             Body::Transition(Transition::emptied(ArtifactId::parse(artifact)?, TransitionId::parse(id)?))
@@ -301,12 +330,17 @@ pub fn decode_fact(value: &[u8]) -> Result<StoredFact, RecordError> {
             let status = (added.is_none() || !status.is_empty()).then_some(status);
             Body::Transition(Transition::parse(artifact, id, status, refs, metadata)?.with_since(since)?)
         }
-        BodyV1::Tombstone { .. } if !metadata.is_empty() || since.is_some() => {
-            return Err(RecordError::Name("tombstone"));
-        }
+        _ if !metadata.is_empty() || since.is_some() => return Err(RecordError::Name("tombstone")),
         BodyV1::Tombstone { artifact } => Body::Tombstone(ArtifactId::parse(artifact)?),
+        BodyV1::Deletion { artifact } => Body::Deletion(ArtifactId::parse(artifact)?),
+        BodyV1::Remainder { artifact, id } => {
+            Body::Transition(Transition::emptied(ArtifactId::parse(artifact)?, TransitionId::parse(id)?))
+        }
     };
-    let mut fact = Fact { last: last.into(), ..Fact::new(body, first.into()) };
+    let mut fact = Fact { last: last.into(), is_remainder, ..Fact::new(body, first.into()) };
+    if v7::is_needed_for(&fact) != (schema_of(value) == Some(v7::SCHEMA)) {
+        return Err(RecordError::Name("kind of write"));
+    }
     if fact.first > fact.last {
         return Err(RecordError::Stamps);
     }
@@ -322,7 +356,7 @@ pub fn decode_fact(value: &[u8]) -> Result<StoredFact, RecordError> {
 /// Reads the first fields of a fact, which are the same in all versions.
 fn decode_start_of_fact<'a, Fields: Deserialize<'a>>(value: &'a [u8]) -> Result<Fields, RecordError> {
     match schema_of(value) {
-        Some(schema @ (v3::SCHEMA | v4::SCHEMA | v5::SCHEMA | v6::SCHEMA)) => decode_first(schema, value),
+        Some(schema @ v3::SCHEMA..=v7::SCHEMA) => decode_first(schema, value),
         _ => decode_first(SCHEMA, value),
     }
 }
@@ -343,11 +377,16 @@ pub fn decode_fact_names(value: &[u8]) -> Result<(TenantId, ArtifactId), RecordE
     /// The variants of [`BodyV1`], with their first field.
     #[derive(Deserialize)]
     enum Artifact<'a> {
-        OfTransition(&'a str),
-        OfTombstone(&'a str),
+        Transition(&'a str),
+        Tombstone(&'a str),
+        Deletion(&'a str),
+        Remainder(&'a str),
     }
     let (tenant, _first, _last, artifact) = decode_start_of_fact::<(&str, StampV1, StampV1, Artifact<'_>)>(value)?;
-    let (Artifact::OfTransition(artifact) | Artifact::OfTombstone(artifact)) = artifact;
+    let (Artifact::Transition(artifact)
+    | Artifact::Tombstone(artifact)
+    | Artifact::Deletion(artifact)
+    | Artifact::Remainder(artifact)) = artifact;
     Ok((TenantId::parse(tenant)?, ArtifactId::parse(artifact)?))
 }
 
@@ -358,6 +397,8 @@ pub fn decode_is_tombstone(value: &[u8]) -> Result<bool, RecordError> {
     enum Kind {
         Transition,
         Tombstone,
+        Deletion,
+        Remainder,
     }
     let (.., kind) = decode_start_of_fact::<(&str, StampV1, StampV1, Kind)>(value)?;
     Ok(matches!(kind, Kind::Tombstone))

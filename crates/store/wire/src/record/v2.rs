@@ -8,7 +8,7 @@
 //! Each is read in version 1 too: a row with one fact is a pack of one, a sequence alone is a location at the front of its
 //! pack, and a head without history and refs has all of them in the tables for what does not fit.
 
-use plimsoll_domain::projection::{self, Projection, RefKey, RefState};
+use plimsoll_domain::projection::{self, Gap, Projection, RefKey, RefState};
 use plimsoll_domain::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -18,6 +18,7 @@ use super::v3::{self, HeadV3};
 use super::v4::{self, HeadV4};
 use super::v5::{self, EncodedHeadV5, HeadV5};
 use super::v6;
+use super::v7::{self, HeadV7};
 use super::{FORMAT_FRAMES, RecordError, body_of, decode, decode_start, encode, is_v1, schema_of};
 
 const SCHEMA: u8 = 2;
@@ -65,6 +66,9 @@ pub struct StoredHead {
     /// Its newest history.
     pub history: StoredHistory,
     pub refs: StoredRefs,
+    pub gap: Option<Gap>,
+    /// A purge has left only what it keeps up to this place, and nothing was merged since.
+    pub purged_up_to: Option<projection::Place>,
 }
 
 impl Default for StoredHead {
@@ -75,6 +79,8 @@ impl Default for StoredHead {
             sequence: 0,
             history: StoredHistory::default(),
             refs: StoredRefs::Here(Vec::new()),
+            gap: None,
+            purged_up_to: None,
         }
     }
 }
@@ -83,7 +89,7 @@ impl From<v1::StoredHead> for StoredHead {
     fn from(v1::StoredHead { projection, sequence }: v1::StoredHead) -> Self {
         let history = StoredHistory { apart: projection.seen.map(Into::into), recent: Vec::new() };
         let refs = if projection.refs.count == 0 { StoredRefs::Here(Vec::new()) } else { StoredRefs::Apart };
-        Self { projection, sequence, history, refs }
+        Self { projection, sequence, history, refs, gap: None, purged_up_to: None }
     }
 }
 
@@ -111,7 +117,7 @@ impl TryFrom<FactLocationV2> for FactLocation {
     }
 }
 
-/// Writes a head in the oldest version that can hold it: this one, [3](super::v3), [4](super::v4), [5](super::v5) or [6](super::v6).
+/// Writes a head in the oldest version that can hold it: this one, or one from [3](super::v3) to [7](super::v7).
 pub fn encode_head(head: &StoredHead) -> Vec<u8> {
     let refs = match &head.refs {
         StoredRefs::Here(refs) => Some(refs.iter().map(|(key, state)| RefRowV1::of(key, state)).collect()),
@@ -127,6 +133,10 @@ pub fn encode_head(head: &StoredHead) -> Vec<u8> {
         refs,
     };
     let named = HeadV5::of(&head.projection);
+    if let Some(run) = HeadV7::of(head) {
+        let texts = HeadV4::of(&head.projection).unwrap_or_default();
+        return encode(v7::SCHEMA, &(base, texts, run, named.unwrap_or_default()));
+    }
     if named.is_some() || head.projection.has_undo_marks {
         let schema = if head.projection.has_undo_marks { v6::SCHEMA } else { v5::SCHEMA };
         let texts = HeadV4::of(&head.projection).unwrap_or_default();
@@ -174,7 +184,13 @@ pub fn scan_head(value: &[u8]) -> Result<ScannedHead<'_>, RecordError> {
     if is_v1(value) {
         return Ok(ScannedHead { base: v1::decode_head(value)?.into(), named: None });
     }
+    let mut run = None;
     let (HeadV2 { head, history_apart, recent, refs }, times, metadata, named) = match schema_of(value) {
+        Some(v7::SCHEMA) => {
+            let ((base, metadata, of_v7), named): ((_, HeadV4<'_>, HeadV7), _) = decode_start(v7::SCHEMA, value)?;
+            run = Some(of_v7);
+            (base, None, Some(metadata), Some(EncodedHeadV5(named)))
+        }
         Some(schema @ (v5::SCHEMA | v6::SCHEMA)) => {
             let ((base, times, metadata), named): ((_, HeadV3, HeadV4<'_>), _) = decode_start(schema, value)?;
             (base, Some(times), Some(metadata), Some(EncodedHeadV5(named)))
@@ -199,9 +215,12 @@ pub fn scan_head(value: &[u8]) -> Result<ScannedHead<'_>, RecordError> {
     if let StoredRefs::Here(refs) = &refs {
         check_refs(refs, projection.refs.count)?;
     }
-    let mut head = StoredHead { projection, sequence, history, refs };
+    let mut head = StoredHead { projection, sequence, history, refs, gap: None, purged_up_to: None };
     if let Some(times) = times {
         times.add_to(&mut head)?;
+    }
+    if let Some(run) = run {
+        run.add_to(&mut head)?;
     }
     if let Some(metadata) = metadata {
         metadata.add_to(&mut head.projection)?;

@@ -14,7 +14,7 @@ use super::{RecordError, decode, encode};
 
 pub const SCHEMA: u8 = 6;
 
-/// Whether a fact is written in this version, which releases up to protocol 22 cannot read.
+/// Whether a fact is written in this version or a later one, which releases up to protocol 22 cannot read.
 pub fn is_needed_for(fact: &Fact) -> bool {
     !fact.amendments.is_empty() || fact.id_scope == IdScope::Artifact
 }
@@ -43,13 +43,12 @@ struct SignatureV6<'a> {
 }
 
 impl<'a> FactV6<'a> {
-    /// `None` if the fact needs no version 6.
-    pub(super) fn of(fact: &'a Fact) -> Option<Self> {
-        is_needed_for(fact).then(|| Self {
+    pub(super) fn of(fact: &'a Fact) -> Self {
+        Self {
             is_id_of_artifact: fact.id_scope == IdScope::Artifact,
             undo_mark: fact.amendments.undo_mark().map(UndoMarkV6::of),
             erased: fact.amendments.erased().map(|(field, by)| (field.to_string(), SignatureV6::of(by))).collect(),
-        })
+        }
     }
 
     pub(super) const fn has_erasures(&self) -> bool {

@@ -114,6 +114,11 @@ impl fmt::Display for RefusedByUs<'_> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
             HelloRefusal::OtherCluster { .. } => formatter.write_str("it belongs to another cluster"),
+            HelloRefusal::NoCommonVersion { oldest, newest } if *oldest > OLDEST => write!(
+                formatter,
+                "it speaks none of the versions {oldest} to {newest} of the peer protocol. All members were upgraded, so the data is too \
+                 new for earlier releases: upgrade it"
+            ),
             HelloRefusal::NoCommonVersion { oldest, newest } => write!(
                 formatter,
                 "it speaks none of the versions {oldest} to {newest} of the peer protocol: if its release is older than this node's, \

@@ -43,7 +43,7 @@ proptest! {
     ) {
         let facts = Vec::from_iter(acts.iter().zip(facts(&acts)).map(|(act, fact)| match act {
             Act::Transition { id, .. } => with_attributes(fact, posts[usize::from(*id) % 6].clone()),
-            Act::Tombstone => fact,
+            Act::Tombstone | Act::Deletion => fact,
         }));
         let [replica, other] = [left, right].map(|picks| Replica::of(&arrivals(&facts, &picks)));
         prop_assert_eq!((&replica.projection, replica.token()), (&other.projection, other.token()));

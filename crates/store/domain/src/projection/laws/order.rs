@@ -114,14 +114,12 @@ impl Node {
 
     fn take(&mut self, fact: &Fact) {
         self.clock.observe(UnixNanos::default(), fact.last).unwrap();
-        if self.replica.known(fact).is_some() || !self.replica.projection.purges(fact, self.purged_until) {
-            self.replica.receive(fact);
-        }
+        self.replica.receive_after_purge(fact, self.purged_until);
     }
 
     fn purge(&mut self, until: UnixNanos) {
         self.purged_until = until;
-        self.replica.transitions.retain(|_, fact| !self.replica.projection.purges(fact, until));
+        self.replica.purge(until);
     }
 }
 
@@ -146,7 +144,7 @@ impl World {
             self.commits.push(self.now);
             self.current.push(self.now);
         } else if let Some(node) = self.nodes.iter_mut().find(|node| node.replica.projection.is_visible()) {
-            node.replica.receive(&Fact::new(Body::Tombstone(artifact()), node.clock.stamp(UnixNanos::new(self.now))));
+            node.replica.receive(&Fact::new(Body::Deletion(artifact()), node.clock.stamp(UnixNanos::new(self.now))));
             self.current.clear();
         }
     }
@@ -239,6 +237,10 @@ impl History for Counting<'_> {
     fn between(&self, after: Option<Place>, before: Option<Place>) -> impl Iterator<Item = Result<Fact, Infallible>> {
         self.0.between(after, before).inspect(|_| self.1.set(self.1.get() + 1))
     }
+
+    fn after(&self, place: Place) -> impl Iterator<Item = Result<Fact, Infallible>> {
+        self.0.after(place).inspect(|_| self.1.set(self.1.get() + 1))
+    }
 }
 
 #[test]
@@ -263,9 +265,13 @@ fn a_replay_reads_the_history_a_few_times_and_not_for_each_transition() {
             for fact in &replay {
                 let history = Counting(replica.facts().cloned().collect(), &read);
                 let mut projection = replica.projection.clone();
-                let mut mentions = replica.mentions.clone();
-                let Ok(_) =
-                    projection.merge((&mut replica.rows(fact), &mut mentions), replica.known(fact), fact, &history);
+                let (mut mentions, mut gap) = (replica.mentions.clone(), replica.gap);
+                let Ok(_) = projection.merge(
+                    (&mut replica.rows(fact), &mut mentions, &mut gap),
+                    replica.known(fact),
+                    fact,
+                    &history,
+                );
                 replica.receive(fact);
             }
             assert!(read.get() <= 3 * usize::from(TRANSITIONS), "{} facts were read", read.get());

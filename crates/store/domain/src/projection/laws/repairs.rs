@@ -42,10 +42,15 @@ pub(super) fn signed(fact: &Fact, repair: &Repair, stamp: Timestamp) -> Fact {
     repair.apply(fact, Signature { stamp, author: Author::parse("operator").unwrap() })
 }
 
-/// The deletion that a replica makes, as a store does.
-pub(super) fn deletion(replica: &Replica, stamp: Timestamp) -> Fact {
-    let provenance =
-        Provenance { author: Author::parse("cleaner").unwrap(), previous_tombstone: replica.projection.tombstone };
+pub(super) fn deletion(stamp: Timestamp) -> Fact {
+    let provenance = Provenance { author: Author::parse("cleaner").unwrap(), previous_tombstone: None };
+    Fact { provenance: Some(provenance), ..Fact::new(Body::Deletion(artifact()), stamp) }
+}
+
+/// The deletion that a replica of an earlier release makes. It knows only other tombstones.
+fn tombstone(replica: &Replica, stamp: Timestamp) -> Fact {
+    let previous_tombstone = replica.deletions.get(&None).and_then(Fact::deleted_at);
+    let provenance = Provenance { author: Author::parse("cleaner").unwrap(), previous_tombstone };
     Fact { provenance: Some(provenance), ..Fact::new(Body::Tombstone(artifact()), stamp) }
 }
 
@@ -60,7 +65,7 @@ fn history(acts: &[Act], steps: &[Step]) -> Vec<Fact> {
         let (node, new) = match step {
             Step::Act(node) => match acts.next() {
                 None => continue,
-                Some(Act::Tombstone) => (node, deletion(&replicas[*node], stamp)),
+                Some(Act::Tombstone) => (node, tombstone(&replicas[*node], stamp)),
                 Some(act) => (node, fact(at, act)),
             },
             Step::Repair(node, repair, pick) => {
@@ -90,11 +95,16 @@ fn id_of(fact: &Fact) -> Option<&TransitionId> {
     fact.transition().map(|transition| &transition.id)
 }
 
-/// The facts that a store would have got if the undone transitions and the erased fields had never been posted.
+fn have_one_key(one: &Fact, other: &Fact) -> bool {
+    id_of(one) == id_of(other) && slot_of(one) == slot_of(other)
+}
+
+/// The facts that a store would have got if the undone writes and the erased fields had never been posted.
 fn without_mistakes(made: &[Fact]) -> Vec<Fact> {
     let mut remaining = Vec::new();
-    for fact in made.iter().filter(|fact| fact.transition().is_none() || fact.amendments.is_empty()) {
-        let versions = || made.iter().filter(|other| fact.transition().is_some() && id_of(other) == id_of(fact));
+    let is_tombstone = |fact: &Fact| matches!(fact.body, Body::Tombstone(_));
+    for fact in made.iter().filter(|fact| is_tombstone(fact) || fact.amendments.is_empty()) {
+        let versions = || made.iter().filter(|other| !is_tombstone(fact) && have_one_key(other, fact));
         let latest_mark =
             versions().filter_map(|other| other.amendments.undo_mark()).max_by_key(|mark| mark.signature.stamp);
         if latest_mark.is_some_and(|mark| mark.is_undone) {
@@ -119,10 +129,14 @@ proptest! {
         acts in acts_without_conflicts(),
         steps in steps(),
         picks in prop::array::uniform3(any::<Index>()),
+        are_reduced in prop::array::uniform3(prop::bool::weighted(0.3)),
     ) {
         let made = history(&acts, &steps);
-        let versions = Vec::from_iter(made.iter().filter(|fact| id_of(fact) == id_of(picks[0].get(&made))));
-        let [a, b, c] = picks.map(|pick| *pick.get(&versions));
+        let versions = Vec::from_iter(made.iter().filter(|fact| have_one_key(fact, picks[0].get(&made))));
+        let [a, b, c] = &[0, 1, 2].map(|at| {
+            let version = *picks[at].get(&versions);
+            if are_reduced[at] { version.reduced() } else { version.clone() }
+        });
         let join = |left: &Fact, right: &Fact| left.join(right).fact;
         prop_assert_eq!(join(a, b), join(b, a));
         prop_assert_eq!(join(&join(a, b), c), join(a, &join(b, c)));
@@ -193,22 +207,62 @@ proptest! {
         prop_assert_eq!(&repaired.refs, &untouched.refs);
     }
 
+    /// The old disk has any of the versions, and each of the two may have purged or not when they meet.
+    #[test]
+    fn a_purge_changes_no_version_and_an_old_disk_brings_back_nothing_that_is_undone_or_erased(
+        acts in acts_without_conflicts(),
+        steps in steps(),
+        old in picks(),
+        comes_back in any::<bool>(),
+    ) {
+        let stamp = |time| Timestamp { time: UnixNanos::new(time), node: NodeId::new(1) };
+        let made = history(&acts, &steps);
+        let mut never_purged = Replica::of(&made);
+        never_purged.receive(&deletion(stamp(5_000)));
+        let mut replica = never_purged.clone();
+        replica.purge(stamp(5_000).time);
+        prop_assert_eq!(Projection::fold(replica.facts()).0, never_purged.projection.clone());
+        prop_assert!(replica.transitions.values().all(|fact| fact.is_remainder && !fact.amendments.is_empty()));
+        let purged = replica.clone();
+        if comes_back {
+            let post = Fact { first: stamp(6_000), last: stamp(6_000), ..fact(0, &act(9, Vec::new())) };
+            replica.receive(&post);
+            never_purged.receive(&post);
+        }
+        for pick in &old {
+            replica.receive_after_purge(pick.get(&made), stamp(5_000).time);
+        }
+        prop_assert_eq!(&replica.projection, &never_purged.projection);
+        prop_assert!(comes_back || replica == purged);
+        for (id, fact) in &replica.transitions {
+            prop_assert_eq!(&fact.amendments, &never_purged.transitions[id].amendments);
+            let metadata = &fact.transition().unwrap().metadata;
+            prop_assert!(fact.amendments.erased().all(|(field, _)| !metadata.names(field)));
+        }
+    }
+
     #[test]
     fn undoing_a_deletion_gives_the_values_without_it_and_redoing_it_those_with_it(
         acts in acts_without_conflicts(),
         deleted_after in any::<Index>(),
+        is_tombstone in any::<bool>(),
     ) {
         let mut replica = Replica::default();
         let mut never_deleted = Replica::default();
+        let mut slot = None;
         let last_deletion = deleted_after.index(acts.len());
         for (at, act) in acts.iter().enumerate() {
             let fact = fact(2 * at, act);
             let fact = match act {
-                Act::Tombstone if at > last_deletion => continue,
-                Act::Tombstone => deletion(&replica, fact.first),
-                Act::Transition { .. } if at == last_deletion => deletion(&replica, fact.first),
-                Act::Transition { .. } => fact,
+                Act::Transition { .. } if at != last_deletion => fact,
+                Act::Tombstone if is_tombstone && at > last_deletion => continue,
+                _ if is_tombstone && at == last_deletion => tombstone(&replica, fact.first),
+                Act::Tombstone if at != last_deletion => tombstone(&replica, fact.first),
+                _ => deletion(fact.first),
             };
+            if at == last_deletion {
+                slot = slot_of(&fact);
+            }
             replica.receive(&fact);
             if at != last_deletion {
                 never_deleted.receive(&fact);
@@ -217,18 +271,18 @@ proptest! {
         let deleted = replica.clone();
         for (time, repair, expected) in [(5_000, Repair::Undo, &never_deleted), (5_001, Repair::Redo, &deleted)] {
             let stamp = Timestamp { time: UnixNanos::new(time), node: NodeId::new(1) };
-            replica.receive(&signed(&replica.tombstone.clone().unwrap(), &repair, stamp));
-            prop_assert_eq!(&replica.projection, &Projection { seen: Some(stamp), ..expected.projection.clone() });
+            replica.receive(&signed(&replica.deletions[&slot].clone(), &repair, stamp));
+            prop_assert_eq!(&replica.projection, &Projection { seen: Some(stamp), has_undo_marks: !is_tombstone, ..expected.projection.clone() });
             prop_assert_eq!(&replica.refs, &expected.refs);
         }
     }
 }
 
 #[test]
-fn an_undo_covers_concurrent_deletions_and_loses_to_a_later_one() {
+fn the_undo_of_a_tombstone_covers_concurrent_ones_and_loses_to_a_later_one() {
     let stamp = |time| Timestamp { time: UnixNanos::new(time), node: NodeId::new(1) };
     let posted = Replica::of(&facts(&[act(0, Vec::new())]));
-    let [own, concurrent, later] = [2_000, 2_001, 2_003].map(|time| deletion(&posted, stamp(time)));
+    let [own, concurrent, later] = [2_000, 2_001, 2_003].map(|time| tombstone(&posted, stamp(time)));
     let undone = signed(&own, &Repair::Undo, stamp(2_002));
     for (arrivals, is_visible) in [
         ([&own, &undone, &concurrent], true),

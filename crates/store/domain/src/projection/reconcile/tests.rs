@@ -27,7 +27,7 @@ impl Replica {
                 match &fact.body {
                     Body::Transition(_) => known.join(&fact).fact,
                     Body::Tombstone(_) if known.first < fact.first => fact,
-                    Body::Tombstone(_) => known.clone(),
+                    Body::Tombstone(_) | Body::Deletion(_) => known.clone(),
                 }
             }
         };

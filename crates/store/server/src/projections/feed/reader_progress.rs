@@ -3,6 +3,9 @@
 //! A reader's closed time may grow only once the stream has carried the facts that it covers. So the node takes its own closed time
 //! together with the end of its feed, and the reader inherits it when the stream has reached that end.
 
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
 use plimsoll_cluster::cluster::Cluster;
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 use plimsoll_storage::projection::{Bookmark, BookmarkWriter, ClosedTime, Position};
@@ -14,6 +17,9 @@ use super::origin::{Origin, expanded, gone};
 use crate::http::app::App;
 use crate::http::error::ApiError;
 
+/// Each member corrects the ages of an upgrade by itself. Another member is taken to have finished within this time after this one.
+const CORRECTIONS_LAG_MAX: Duration = Duration::from_hours(1);
+
 pub(crate) struct ReaderProgress {
     /// The position up to which the feed was read.
     pub(super) position: Position,
@@ -23,6 +29,8 @@ pub(crate) struct ReaderProgress {
     next: (Option<ClosedTime>, u64),
     /// What it had seen when it came from another member, and the end that the feed had then. Up to there those facts are passed over.
     seen_elsewhere: Option<(ClosedTime, u64)>,
+    /// The facts that stand for corrected ages. Their stamps are old, but the reader may not have seen these versions.
+    corrected: Option<RangeInclusive<u64>>,
     binding: Option<Binding>,
     /// Whether positions end with the binding. During an upgrade they begin to do so in the middle of a stream.
     is_bound: bool,
@@ -33,7 +41,15 @@ impl ReaderProgress {
     pub(crate) fn now(app: &App) -> Self {
         let next = closed_time_and_end(app);
         let position = Position { sequence: next.1, ..app.projections.position() };
-        Self { position, seen: next.0.clone(), next, seen_elsewhere: None, binding: None, is_bound: false }
+        Self {
+            position,
+            seen: next.0.clone(),
+            next,
+            seen_elsewhere: None,
+            corrected: None,
+            binding: None,
+            is_bound: false,
+        }
     }
 
     /// Begins at the start of the feed, for a reader that wants no fact from before a time.
@@ -50,6 +66,7 @@ impl ReaderProgress {
     pub(crate) fn after(app: &App, bookmark: &Bookmark) -> Result<Self, ApiError> {
         let next = closed_time_and_end(app);
         let bookmark = &expanded(app, bookmark);
+        let mut corrected = app.projections.corrected_ages()?;
         let (position, seen_elsewhere) = match Origin::of(app, bookmark)? {
             // The reader may have been in the middle of passing over what it has seen.
             Origin::Here => {
@@ -63,13 +80,19 @@ impl ReaderProgress {
             }
             Origin::Member(cluster, position) => {
                 let seen = position.seen().map_err(gone)?;
-                (cluster.first_unseen(seen)?, Some((seen.clone(), next.1)))
+                corrected.take_if(|corrected| seen.time > corrected.at.after(CORRECTIONS_LAG_MAX));
+                let mut position = cluster.first_unseen(seen)?;
+                if let Some(corrected) = &corrected {
+                    position.sequence = position.sequence.min(corrected.sequences.start() - 1);
+                }
+                (position, Some((seen.clone(), next.1)))
             }
         };
+        let corrected = corrected.map(|corrected| corrected.sequences);
         // If this node is behind, its events take facts away from the reader again, which a later node has to repeat.
         let brought = bookmark.portable.as_ref().map(|portable| portable.seen.clone()).unwrap_or_default();
         let seen = next.0.as_ref().map(|own| own.common(&brought));
-        Ok(Self { position, seen, next, seen_elsewhere, binding: None, is_bound: false })
+        Ok(Self { position, seen, next, seen_elsewhere, corrected, binding: None, is_bound: false })
     }
 
     /// Makes the reader's positions valid only for readers that see the same artifacts.
@@ -90,7 +113,8 @@ impl ReaderProgress {
     /// The same for the fact with this sequence, and this first and last stamp.
     pub(crate) fn has_seen_fact(&self, sequence: u64, first: Timestamp, last: Timestamp) -> bool {
         let Some((seen, up_to)) = &self.seen_elsewhere else { return false };
-        sequence <= *up_to && seen.covers(first, last)
+        let is_corrected = self.corrected.as_ref().is_some_and(|corrected| corrected.contains(&sequence));
+        sequence <= *up_to && seen.covers(first, last) && !is_corrected
     }
 
     pub(crate) const fn sequence(&self) -> u64 {

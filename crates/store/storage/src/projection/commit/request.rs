@@ -8,7 +8,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use plimsoll_domain::id::{ArtifactId, Author, NodeId, TenantId, TransitionId};
 use plimsoll_domain::projection::{
-    Effect, Expectation, Fact, FactKey, IdScope, Projection, Refusal, Repair, Submission, Token, Transition,
+    Body, Effect, Expectation, Fact, FactKey, IdScope, Projection, Refusal, Repair, Submission, Token, Transition,
 };
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 use plimsoll_wire::record::RecordError;
@@ -34,6 +34,8 @@ pub struct Accepted {
     /// Whether it is a repeat of a transition that is undone.
     pub is_undone: bool,
     pub id_scope: IdScope,
+    /// The stamp, if it is a deletion with a key of its own.
+    pub deletion: Option<Timestamp>,
 }
 
 impl Accepted {
@@ -49,6 +51,15 @@ impl Accepted {
             token,
             is_undone: fact.is_undone(),
             id_scope: fact.id_scope,
+            deletion: matches!(fact.body, Body::Deletion(_)).then_some(fact.first),
+        }
+    }
+
+    /// The key under which the accepted deletion is stored.
+    pub fn deletion_key(&self, tenant: &TenantId, artifact: &ArtifactId) -> FactKey {
+        match self.deletion {
+            Some(stamp) => FactKey::of_deletion(tenant, artifact, stamp),
+            None => FactKey::of_tombstone(tenant, artifact),
         }
     }
 
@@ -131,6 +142,8 @@ pub(crate) enum Work {
     Purge(UnixNanos, Vec<Vec<u8>>),
     /// Notes that the engine's files are to be compacted.
     NeedCompaction,
+    /// The next step of the upgrade to the current format.
+    Upgrade,
 }
 
 impl Work {
@@ -141,7 +154,7 @@ impl Work {
             }
             Self::Receive(delivery) => Owner::Peer(delivery.peer),
             Self::Absorb(_) => Owner::AntiEntropy,
-            Self::Meta(_) | Self::Purge(..) | Self::NeedCompaction => Owner::Node,
+            Self::Meta(_) | Self::Purge(..) | Self::NeedCompaction | Self::Upgrade => Owner::Node,
         }
     }
 
@@ -152,7 +165,7 @@ impl Work {
             Self::Repair(_, _, targets) => targets.len(),
             Self::Receive(delivery) => delivery.facts.len(),
             Self::Absorb(facts) => facts.len(),
-            Self::Meta(_) | Self::Purge(..) | Self::NeedCompaction => 0,
+            Self::Meta(_) | Self::Purge(..) | Self::NeedCompaction | Self::Upgrade => 0,
         }
     }
 
@@ -168,7 +181,7 @@ impl Work {
 
     /// Whether it writes rows without advancing the sequence.
     pub(super) const fn changes_no_sequence(&self) -> bool {
-        matches!(self, Self::Meta(_) | Self::Purge(..) | Self::NeedCompaction)
+        matches!(self, Self::Meta(_) | Self::Purge(..) | Self::NeedCompaction | Self::Upgrade)
     }
 
     /// The facts of other nodes.
@@ -185,7 +198,7 @@ impl Work {
     pub(crate) fn bytes(&self) -> usize {
         match self {
             Self::Submit(_, _, posts, _) => posts.iter().map(|post| bytes_of(&post.transition)).sum(),
-            Self::Retire(..) | Self::NeedCompaction => REQUEST_BYTES,
+            Self::Retire(..) | Self::NeedCompaction | Self::Upgrade => REQUEST_BYTES,
             Self::Repair(_, _, targets) => REQUEST_BYTES * targets.len(),
             Self::Receive(_) | Self::Absorb(_) => {
                 let facts = self.facts().map(|stored| stored.fact.transition());
@@ -274,7 +287,7 @@ impl RepairOrder {
 #[derive(Debug, Clone)]
 pub(crate) struct Target {
     pub(super) artifact: ArtifactId,
-    /// `None` for the artifact's tombstone.
+    /// `None` for a deletion.
     pub(super) transition: Option<TransitionId>,
     pub(super) first: Timestamp,
 }

@@ -9,9 +9,10 @@ use std::sync::Arc;
 use byteview::ByteView;
 use plimsoll_domain::id::{ArtifactId, TenantId, TransitionId};
 use plimsoll_domain::projection::{
-    Body, Fact, FactKey, History, IdScope, Merged, Metadata, Place, RefKey, RefRows, RefState, Repeats, Transition,
+    Body, Fact, FactKey, History, IdScope, Merged, Metadata, Place, Purge, RefKey, RefRows, RefState, Repeats,
+    Transition,
 };
-use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 use plimsoll_wire::record::v1::{self, StoredFact};
 use plimsoll_wire::record::v2::{self, FactLocation, StoredHead, StoredHistory, StoredRefs};
 use plimsoll_wire::record::v6;
@@ -66,7 +67,7 @@ pub(crate) struct Removal {
 /// The stored facts that a fact of some artifact meets.
 #[derive(Debug, Default)]
 pub(crate) struct Known {
-    /// The artifact's transition with the same id, or its tombstone.
+    /// The artifact's transition with the same id, its tombstone, or the same deletion.
     pub(crate) in_artifact: Option<LocatedFact>,
     /// The transition of another artifact that has the id for the whole tenant.
     pub(crate) elsewhere: Option<LocatedFact>,
@@ -160,9 +161,24 @@ impl Staging {
     }
 
     pub(crate) fn known_fact(&self, tenant: &TenantId, fact: &Fact) -> Result<Known, ReadError> {
-        match fact.transition() {
-            Some(transition) => self.known_transition(tenant, &transition.artifact, &transition.id),
-            None => Ok(Known { in_artifact: self.known_tombstone(tenant, fact.artifact())?, elsewhere: None }),
+        let in_artifact = match &fact.body {
+            Body::Transition(transition) => return self.known_transition(tenant, &transition.artifact, &transition.id),
+            Body::Tombstone(artifact) => self.known_tombstone(tenant, artifact)?,
+            Body::Deletion(_) => self.known(tenant, FactKey::of(tenant, fact), |known| known.body == fact.body)?,
+        };
+        Ok(Known { in_artifact, elsewhere: None })
+    }
+
+    /// The deletion with this stamp, or else the tombstone, which may stand for it.
+    pub(crate) fn known_deletion(
+        &self,
+        tenant: &TenantId,
+        artifact: &ArtifactId,
+        stamp: Timestamp,
+    ) -> Result<Option<LocatedFact>, ReadError> {
+        match self.known_fact(tenant, &Fact::new(Body::Deletion(artifact.clone()), stamp))?.in_artifact {
+            None => self.known_tombstone(tenant, artifact),
+            deletion => Ok(deletion),
         }
     }
 
@@ -211,32 +227,46 @@ impl Staging {
         Ok(Some(LocatedFact { location, fact }))
     }
 
-    /// The facts of an artifact, by place, tombstones and hidden ones included. They are read as they are taken.
+    /// The keys of the stored heads from a key on.
+    pub(super) fn head_keys(&self, from: &[u8]) -> impl Iterator<Item = Result<Vec<u8>, ReadError>> {
+        self.rows(Table::Head, KeyRange::from_key(from.to_vec()), Direction::Forward).map(|row| Ok(row?.0))
+    }
+
+    /// The facts of an artifact after a place, by place, deletions and hidden ones included. They are read as they are taken.
     pub(crate) fn facts_of(
         &self,
         tenant: &TenantId,
         artifact: &ArtifactId,
         history: &StoredHistory,
+        after: Option<Place>,
     ) -> impl Iterator<Item = Result<Fact, ReadError>> {
-        let apart =
-            self.rows(Table::History, KeyRange::prefix(&layout::of_artifact(tenant, artifact)), Direction::Forward);
+        let range = layout::history_range(&layout::of_artifact(tenant, artifact), history, after, None);
+        let apart = range.into_iter().flat_map(|range| self.rows(Table::History, range, Direction::Forward));
         let apart = apart.map(|row| Ok(v2::decode_location(&row?.1)?));
-        let recent = history.recent.iter().map(|(_, location)| Ok(*location));
-        apart.chain(recent).map(|location: Result<FactLocation, ReadError>| Ok(self.fact_at(location?)?.fact))
+        let recent = history.recent.iter().filter(move |(place, _)| Some(*place) > after);
+        let mut last_pack = None;
+        apart
+            .chain(recent.map(|(_, location)| Ok(*location)))
+            .map(move |location: Result<FactLocation, ReadError>| Ok(self.fact_near(location?, &mut last_pack)?.fact))
     }
 
-    /// Those of them that a purge with this cutoff removes. All lie before the tombstone, so the history after it is not read.
+    /// Those of them that a purge with this cutoff removes, or reduces if it may. All lie before the deletion, so the history after it is
+    /// not read.
     pub(crate) fn purgeable_facts(
         &self,
-        tenant: &TenantId,
-        artifact: &ArtifactId,
-        head: &StoredHead,
+        (tenant, artifact, head): (&TenantId, &ArtifactId, &StoredHead),
         until: UnixNanos,
+        may_reduce: bool,
     ) -> impl Iterator<Item = Result<Fact, ReadError>> {
         let floor = head.projection.floor();
-        self.facts_of(tenant, artifact, &head.history)
+        let changes = move |fact: &Fact| match head.projection.purge_of(fact, until) {
+            Purge::Keep => false,
+            Purge::Remove => true,
+            Purge::Reduce => may_reduce && !fact.is_remainder,
+        };
+        self.facts_of(tenant, artifact, &head.history, head.purged_up_to)
             .take_while(move |fact| fact.as_ref().map_or(true, |fact| Some(fact.place()) <= floor))
-            .filter(move |fact| fact.as_ref().map_or(true, |fact| head.projection.purges(fact, until)))
+            .filter(move |fact| fact.as_ref().map_or(true, changes))
     }
 
     /// The facts of an artifact, for a merge.
@@ -434,7 +464,7 @@ impl Staging {
         Ok(Some((layout::reuse(tenant, &transition.artifact, &transition.id), record)))
     }
 
-    pub(crate) fn keep_local_rows(&mut self, rows: Vec<LocalRow>) {
+    pub(crate) fn keep_local_rows(&mut self, rows: impl IntoIterator<Item = LocalRow>) {
         for (key, value) in rows {
             self.put(Table::Meta, key, value);
         }
@@ -475,6 +505,10 @@ impl History for StagedHistory<'_> {
             self.writing.restart();
             Ok(self.staging.fact_near(location?, &mut last_pack)?.fact)
         })
+    }
+
+    fn after(&self, place: Place) -> impl Iterator<Item = Result<Fact, ReadError>> {
+        self.staging.facts_of(self.tenant, self.artifact, self.in_head, Some(place)).inspect(|_| self.writing.restart())
     }
 }
 

@@ -15,6 +15,7 @@
 //! or sync, every request is refused until the syncer has recovered the engine: see [`Disk`]. A write that was decided but not answered has
 //! an unknown outcome for its caller, and is there after the recovery.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::ready;
 use std::sync::Arc;
@@ -29,22 +30,24 @@ use plimsoll_domain::coverage::{self, Mark};
 use plimsoll_domain::id::{ArtifactId, Author, NodeId, TenantId};
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::projection::{
-    Body, Expectation, Fact, FactHash, FactKey, Fingerprint, IdScope, Mentions, Merge, Projection, Provenance, RefRows,
-    Refusal, Signature, Submission, Token, Transition, Verdict, judge,
+    Body, Expectation, Fact, FactHash, FactKey, Fingerprint, History as _, IdScope, Mentions, Merge, Projection,
+    Provenance, Purge, RefRows, Refusal, Signature, Submission, Token, Transition, Verdict, Winner, judge,
 };
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 use plimsoll_wire::record::v1::{self, StoredFact, StoredIdentity, StoredRemoval, StoredUsage, StoredWatermark};
 use plimsoll_wire::record::v2::{self, StoredHead};
+use plimsoll_wire::record::v7::{self, StoredUpgrade};
 use tokio::sync::mpsc;
 
 use crate::engine::{Batch, Engine, EngineError, Table, block_on};
 use crate::error::{Fence, ReadError, StoreFailure, WriteError};
+use crate::format::{self, Format};
 use crate::options::Options;
 use crate::projection::commit::caches::{self, Heads, KeyFilter};
 use crate::projection::commit::disk::Disk;
 use crate::projection::commit::queue::{Budget, GROUP_TIME_MAX, Queue, weight_of};
 use crate::projection::commit::request::{Accepted, Delivery, Outcome, RepairOrder, Request, Target, Work};
-use crate::projection::commit::staging::{Known, LocatedFact, Removal, Staging, retired_with_history};
+use crate::projection::commit::staging::{Known, LocalRow, LocatedFact, Removal, Staging, retired_with_history};
 use crate::projection::commit::syncer::{Committed, Decided, Syncer, answer_failed, fail};
 use crate::projection::compaction_schedule::Compactions;
 use crate::projection::cursor_cache::CursorEntry;
@@ -72,6 +75,9 @@ const FACTS_BETWEEN_MARKS: u64 = 1_000;
 
 /// The most transitions in one step of a purge: clients' writes wait meanwhile.
 const TRANSITIONS_MAX: usize = 1_024;
+
+/// The most artifacts in one step of the upgrade, for the same reason.
+const UPGRADED_HEADS_MAX: usize = 512;
 
 /// The most refs of one artifact: few enough for one answer to list, and one tombstone to remove, quickly.
 pub const ARTIFACT_REFS_MAX: u64 = 10_000;
@@ -106,6 +112,8 @@ pub struct Writer {
     pub(crate) fingerprint: Fingerprint,
     /// The row [`layout::COMPACTION_NEEDED`].
     compactions_needed: u64,
+    /// The row [`layout::UPGRADE`]. `None` while the store has an earlier format.
+    upgrade: Option<StoredUpgrade>,
 
     // The remaining fields describe the group that is being decided.
     now: UnixNanos,
@@ -150,7 +158,7 @@ impl Writer {
     /// Resumes from the state in `engine`.
     pub(crate) fn open(
         engine: Arc<dyn Engine>,
-        identity: StoredIdentity,
+        (format, identity): (Format, StoredIdentity),
         options: Options,
         queue: Queue,
     ) -> Result<Self, ReadError> {
@@ -160,6 +168,8 @@ impl Writer {
         let ranges = RangeFingerprints::open(&*engine, sequence, fingerprint)?;
         let compactions = Compactions::open(&*engine, &options)?;
         let shared = Shared::new((sequence, high_water), options.cursor_cache_bytes, identity, ranges, compactions);
+        let upgrade = layout::read_meta(&*engine, layout::UPGRADE, v7::decode_upgrade)?;
+        shared.is_upgraded.store(format == Format::CURRENT, Ordering::SeqCst);
         let disk = Arc::new(Disk::new(engine, sequence));
         let filter_bytes = options.head_cache_bytes / FILTER_SHARE;
         Ok(Self {
@@ -177,6 +187,7 @@ impl Writer {
             mentions_since: UnixNanos::default(),
             fingerprint,
             compactions_needed: shared.compactions.needed(),
+            upgrade: (format == Format::CURRENT).then_some(upgrade),
             now: UnixNanos::default(),
             room: Room::Ample,
             fence: None,
@@ -372,6 +383,9 @@ impl Writer {
     /// Decides the writes of a request in their order, and takes them out of it, until the group's budget is spent.
     fn decide(&mut self, request: &mut Request, budget: &mut Budget) -> Completion {
         let Request { work, outcomes, .. } = request;
+        if self.upgrade.is_none() && work.is_of_a_client() && self.shared.may_upgrade() {
+            self.raise_format();
+        }
         match work {
             Work::Submit(tenant, author, posts, series) => {
                 let mut undecided = std::mem::take(posts).into_iter();
@@ -417,6 +431,10 @@ impl Writer {
             }
             Work::Purge(until, artifacts) => {
                 *outcomes = self.purge(*until, artifacts);
+                budget.spend(usize::MAX);
+            }
+            Work::Upgrade => {
+                outcomes.extend(self.continue_upgrade().err().map(Err));
                 budget.spend(usize::MAX);
             }
             Work::NeedCompaction => {
@@ -489,6 +507,9 @@ impl Writer {
         submission: Submission,
     ) -> Result<Accepted, WriteError> {
         self.check_fence()?;
+        let needs_upgrade = self.upgrade.is_none() && submission.transition.opens_ref_without_status();
+        let callback =
+            needs_upgrade.then(|| submission.transition.as_callback().ok_or(WriteError::UpgradeNeeded)).transpose()?;
         let known =
             self.staging.known_transition(tenant, &submission.transition.artifact, &submission.transition.id)?;
         let known = match submission.id_scope {
@@ -512,6 +533,7 @@ impl Writer {
         }
         self.observe_times(&submission)?;
         let Submission { transition, occurred_at, .. } = submission;
+        let transition = callback.unwrap_or(transition);
         let provenance = Some(Provenance { author: author.clone(), previous_tombstone: None });
         let fact = Fact { occurred_at, provenance, id_scope, ..Fact::new(Body::Transition(transition), self.stamp()) };
         let accepted = self.admit(tenant, &fact, known, head, rows)?;
@@ -528,17 +550,45 @@ impl Writer {
     ) -> Result<Accepted, WriteError> {
         self.check_fence()?;
         let head = self.head(tenant, artifact)?;
+        let token = head.projection.token(artifact);
+        let holds = expectation.holds(&head.projection, artifact);
         if !head.projection.is_visible() {
-            return Err(WriteError::NotProjected);
-        }
-        if !expectation.holds(&head.projection, artifact) {
-            return Err(Refusal::Moved { token: head.projection.token(artifact) }.into());
+            let has_version =
+                matches!(expectation, Expectation::OneOf(tokens) if tokens.iter().any(|one| Some(*one) == token));
+            if !(holds || has_version) || !self.has_undone_status(tenant, artifact, &head)? {
+                return Err(WriteError::NotProjected);
+            }
+        } else if !holds {
+            return Err(Refusal::Moved { token }.into());
         }
         self.check_room()?;
-        let older = self.staging.known_tombstone(tenant, artifact)?;
-        let provenance = Some(Provenance { author, previous_tombstone: head.projection.tombstone });
-        let fact = Fact { provenance, ..Fact::new(Body::Tombstone(artifact.clone()), self.stamp()) };
+        let (body, previous_tombstone, older) = if self.upgrade.is_some() {
+            (Body::Deletion(artifact.clone()), None, None)
+        } else {
+            let older = self.staging.known_tombstone(tenant, artifact)?;
+            (Body::Tombstone(artifact.clone()), head.projection.tombstone, older)
+        };
+        let fact =
+            Fact { provenance: Some(Provenance { author, previous_tombstone }), ..Fact::new(body, self.stamp()) };
         self.admit(tenant, &fact, older, head, RefRows::default())
+    }
+
+    /// Whether an artifact without a status has undone ones that no deletion hides. They are purged only if it can be deleted.
+    fn has_undone_status(
+        &self,
+        tenant: &TenantId,
+        artifact: &ArtifactId,
+        head: &StoredHead,
+    ) -> Result<bool, ReadError> {
+        if head.projection.has_undo_marks {
+            let history = self.staging.history_of(tenant, artifact, &head.history, &self.shared.writing);
+            for fact in history.between(head.projection.floor(), None) {
+                if fact?.posted_status().is_some() {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
     }
 
     /// A write that was queued before the fence is refused too. A node that leaves hands over what it has once a later request is durable,
@@ -575,8 +625,12 @@ impl Writer {
 
     /// `refs` is how many the artifact would have.
     fn check_quota(&mut self, tenant: &TenantId, refs: u64) -> Result<(), WriteError> {
-        let usage = self.usage(tenant)?;
+        let mut usage = self.usage(tenant)?;
         let options = &self.options;
+        // Most tenants are far below their quota, and need no second row.
+        if usage.facts >= options.tenant_facts_max || usage.bytes >= options.tenant_bytes_max {
+            usage = usage.without(self.uncounted(tenant)?);
+        }
         let quotas = [
             (usage.facts + 1, options.tenant_facts_max, "transitions a tenant"),
             (usage.bytes + 1, options.tenant_bytes_max, "bytes a tenant"),
@@ -594,9 +648,10 @@ impl Writer {
         self.check_fence()?;
         let known = match &target.transition {
             Some(id) => self.staging.known_transition(tenant, &target.artifact, id)?.in_artifact,
-            None => self.staging.known_tombstone(tenant, &target.artifact)?,
+            None => self.staging.known_deletion(tenant, &target.artifact, target.first)?,
         };
-        let known = known.filter(|known| known.fact.first == target.first).ok_or(WriteError::NotProjected)?;
+        let known = known.filter(|known| known.fact.first == target.first && !known.fact.is_remainder);
+        let known = known.ok_or(WriteError::NotProjected)?;
         let (head, rows) = self.state_for(tenant, &known.fact, None)?;
         if !order.stamps(order.repair.effect_on(&known.fact, order.started_at)) {
             return Ok(Accepted::unchanged(&head.projection, &known.fact));
@@ -675,14 +730,25 @@ impl Writer {
     fn receive_fact(&mut self, tenant: &TenantId, fact: &Fact) -> Result<Accepted, WriteError> {
         self.observe(fact.last)?;
         let Known { in_artifact: known, elsewhere } = self.staging.known_fact(tenant, fact)?;
+        if self.upgrade.is_none() && v7::is_needed_for(fact) {
+            self.raise_format();
+        }
+        let stored = known.as_ref().map(|known| &known.fact);
+        let until = self.shared.purged_until();
+        let mut part = Cow::Borrowed(fact);
         // Most are too young, and cost no look at their artifact.
-        if known.is_none() && fact.last.time <= self.shared.purged_until() {
+        if stored.map_or_else(|| fact.place().time() <= until, |stored| stored.is_remainder) {
             let projection = self.head(tenant, fact.artifact())?.projection;
-            if projection.purges(fact, self.shared.purged_until()) {
-                coverage::hit(Mark::PurgedFactArrived);
-                return Ok(Accepted::unchanged(&projection, fact));
+            match projection.unpurged_part(stored, fact, until) {
+                Some(unpurged) if self.upgrade.is_some() => part = unpurged,
+                Some(_) => {}
+                None => {
+                    coverage::hit(Mark::PurgedFactArrived);
+                    return Ok(Accepted::unchanged(&projection, fact));
+                }
             }
         }
+        let fact = &*part;
         if known.as_ref().is_none_or(|known| known.fact != *fact) {
             self.check_room()?;
         }
@@ -753,15 +819,20 @@ impl Writer {
         room: &mut usize,
     ) -> Result<(), ReadError> {
         let mut head = self.head(tenant, artifact)?;
-        let facts = self.staging.purgeable_facts(tenant, artifact, &head, until);
+        let facts = self.staging.purgeable_facts((tenant, artifact, &head), until, self.upgrade.is_some());
         let facts: Vec<Fact> = facts.take(*room).collect::<Result<_, _>>()?;
         let purged = facts.iter().try_for_each(|fact| {
             *room -= 1;
-            self.purge_fact(tenant, &mut head, fact)
+            self.purge_fact(tenant, &mut head, fact, until)
         });
-        let is_bare = purged.is_ok() && self.staging.facts_of(tenant, artifact, &head.history).take(2).count() == 1;
+        let is_bare =
+            purged.is_ok() && self.staging.facts_of(tenant, artifact, &head.history, None).take(2).count() == 1;
         if is_bare {
             head.history.apart = None;
+            head.purged_up_to = None;
+        } else if let Some(last) = facts.last().filter(|_| purged.is_ok() && self.upgrade.is_some()) {
+            // Neither the next step nor the next purge reads the remainders again.
+            head.purged_up_to = if *room == 0 { Some(last.place()) } else { head.projection.floor() };
         }
         // Before anything else can fail: the head must not name a removed fact.
         let token = token_of(&head.projection, artifact);
@@ -774,14 +845,15 @@ impl Writer {
         purged
     }
 
-    fn purge_fact(&mut self, tenant: &TenantId, head: &mut StoredHead, fact: &Fact) -> Result<(), ReadError> {
-        let known = self.staging.known_fact(tenant, fact)?.in_artifact.filter(|known| known.fact == *fact);
-        let removal = self.staging.removal(known.ok_or(ReadError::Dangling { sequence: head.sequence })?)?;
-        let usage = self.usage(tenant)?;
-        // From here on nothing fails.
-        let usage = self.remove(tenant, head, usage, Some(removal));
-        self.set_usage(tenant, usage);
-        self.staging.remove(Table::Identity, FactKey::of(tenant, fact).bytes().to_vec());
+    fn purge_fact(
+        &mut self,
+        tenant: &TenantId,
+        head: &mut StoredHead,
+        fact: &Fact,
+        until: UnixNanos,
+    ) -> Result<(), ReadError> {
+        let remainder = (head.projection.purge_of(fact, until) == Purge::Reduce).then(|| fact.reduced());
+        self.replace(tenant, head, fact, remainder.as_ref())?;
         self.staging.remove_local_rows(tenant, fact);
         self.need_compaction();
         self.shared.purged_transitions.fetch_add(1, Ordering::Relaxed);
@@ -795,10 +867,109 @@ impl Writer {
         self.staging.put(Table::Meta, layout::COMPACTION_NEEDED.to_vec(), count);
     }
 
+    // The upgrade to the current format: see [`crate::projection::upgrade`].
+
+    fn raise_format(&mut self) {
+        let upgrade = StoredUpgrade { next_head: (self.fingerprint.count > 0).then(Vec::new), corrected: None };
+        self.staging.put(Table::Meta, layout::FORMAT.to_vec(), v1::encode_number(format::CURRENT));
+        self.keep_upgrade(upgrade);
+        self.shared.is_upgraded.store(true, Ordering::SeqCst);
+        Format::CURRENT.announce();
+    }
+
+    fn keep_upgrade(&mut self, upgrade: StoredUpgrade) {
+        self.staging.put(Table::Meta, layout::UPGRADE.to_vec(), v7::encode_upgrade(&upgrade));
+        self.upgrade = Some(upgrade);
+    }
+
+    /// Upgrades the next artifacts. Skips those that are damaged.
+    fn continue_upgrade(&mut self) -> Result<(), WriteError> {
+        self.check_room()?;
+        if self.upgrade.is_none() && self.shared.may_upgrade() {
+            self.raise_format();
+        }
+        let Some(StoredUpgrade { next_head: Some(from), mut corrected }) = self.upgrade.clone() else { return Ok(()) };
+        let stored = self.staging.head_keys(&from).take(UPGRADED_HEADS_MAX + 1);
+        let mut keys: BTreeSet<Vec<u8>> = stored.collect::<Result<_, _>>()?;
+        keys.extend(self.changed.keys().map(|key| key.to_vec()).filter(|key| *key >= from));
+        let mut keys = keys.into_iter().peekable();
+        let mut outcome = Ok(());
+        for _ in 0..UPGRADED_HEADS_MAX {
+            let Some(key) = keys.peek() else { break };
+            let names = layout::names_of_head(key);
+            match names.map_or(Ok(false), |(tenant, artifact)| self.upgrade_artifact(&tenant, &artifact)) {
+                Ok(false) => {}
+                Ok(true) => {
+                    let first = corrected.map_or(self.sequence, |(first, ..)| first);
+                    corrected = Some((first, self.sequence, self.now.get()));
+                }
+                Err(error @ ReadError::Engine(_)) => {
+                    outcome = Err(error.into());
+                    break;
+                }
+                Err(error) => tracing::error!(key = %key.escape_ascii(), %error, "cannot upgrade an artifact"),
+            }
+            keys.next();
+        }
+        let next_head = keys.next();
+        if next_head.is_none() {
+            // The purges so far have left the amended transitions alone.
+            self.shared.has_late_tombstone.store(true, Ordering::SeqCst);
+            tracing::info!("the ages of repeated statuses and the quotas are up to date");
+        }
+        self.keep_upgrade(StoredUpgrade { next_head, corrected });
+        outcome
+    }
+
+    /// Corrects the age of an artifact, and counts its facts that the quota leaves out. Returns whether its version has changed.
+    fn upgrade_artifact(&mut self, tenant: &TenantId, artifact: &ArtifactId) -> Result<bool, ReadError> {
+        let mut head = self.head(tenant, artifact)?;
+        let uncounted = self.uncounted_of(tenant, artifact, &head)?;
+        let total = (uncounted.facts > 0).then(|| self.uncounted(tenant)).transpose()?;
+        let old_token = token_of(&head.projection, artifact);
+        let mut has_changed = false;
+        if let Some(old) = head.projection.winner.clone() {
+            let history = self.staging.history_of(tenant, artifact, &head.history, &self.shared.writing);
+            head.projection.winner = Winner::between(&history, head.projection.floor(), Some(old.place.successor()))?;
+            let token = token_of(&head.projection, artifact);
+            has_changed = token != old_token;
+            if has_changed {
+                // The log is the feed, so readers learn of the new version if a fact of the artifact moves to its end.
+                let known = self.staging.known_transition(tenant, artifact, &old.transition)?.in_artifact;
+                let fact = known.ok_or(ReadError::Dangling { sequence: head.sequence })?.fact;
+                self.replace(tenant, &mut head, &fact, Some(&fact))?;
+            }
+            if head.projection.winner != Some(old) {
+                self.change(layout::shared_head(tenant, artifact), token, head);
+            }
+        }
+        if let Some(total) = total {
+            self.staging.put(Table::Meta, layout::uncounted(tenant), v1::encode_usage(total.and(uncounted)));
+        }
+        Ok(has_changed)
+    }
+
+    /// The facts of an artifact that the quota leaves out.
+    fn uncounted_of(
+        &self,
+        tenant: &TenantId,
+        artifact: &ArtifactId,
+        head: &StoredHead,
+    ) -> Result<StoredUsage, ReadError> {
+        if !head.projection.has_undo_marks && head.projection.tombstone.is_none() {
+            let undone_tombstone = self.staging.known_tombstone(tenant, artifact)?;
+            return Ok(undone_tombstone.map(|known| StoredUsage::of(tenant, &known.fact)).unwrap_or_default());
+        }
+        let history = self.staging.history_of(tenant, artifact, &head.history, &self.shared.writing);
+        history.between(None, None).try_fold(StoredUsage::default(), |sum, fact| {
+            let fact = fact?;
+            Ok(if fact.counts_for_quota() { sum } else { sum.and(StoredUsage::of(tenant, &fact)) })
+        })
+    }
+
     // The merge of one fact, which all of the above share.
 
-    /// Merges a fact, and stages all its effects. It replaces `known`: the stored fact with the same transition id, or the older
-    /// tombstone, so that the stored facts do not depend on how many tombstones there were.
+    /// Merges a fact, and stages all its effects. It replaces `known`, the stored fact with the same key.
     fn admit(
         &mut self,
         tenant: &TenantId,
@@ -812,13 +983,19 @@ impl Writer {
         let mut mentions = self.mentions.remove(&head_key).unwrap_or_default();
         let history = self.staging.history_of(tenant, artifact, &head.history, &self.shared.writing);
         let stored = known.as_ref().map(|known| &known.fact);
-        let merged = head.projection.merge((&mut rows, &mut mentions), stored, fact, &history)?;
+        let merged = head.projection.merge((&mut rows, &mut mentions, &mut head.gap), stored, fact, &history)?;
+        head.purged_up_to = None;
+        if self.upgrade.is_none() {
+            head.projection.forget_run();
+            head.gap = None;
+        }
         let unchanged = Accepted::unchanged(&head.projection, &merged.fact);
         if merged.merge == Merge::Duplicate {
             self.keep_mentions(&head_key, mentions, &head);
             return Ok(unchanged);
         }
         let usage = self.usage(tenant)?;
+        let uncounted = self.uncounted_row(tenant, stored, Some(&merged.fact))?;
         let local_rows =
             stored.map(|stored| self.staging.rows_for_join(tenant, (stored, fact), &merged)).transpose()?;
         let removal = known.map(|known| self.staging.removal(known)).transpose()?;
@@ -826,7 +1003,7 @@ impl Writer {
         // From here on nothing fails.
         self.count_conflicts((tenant, artifact), merged.disputes.len(), usize::from(merged.conflict));
         self.keep_mentions(&head_key, mentions, &head);
-        self.staging.keep_local_rows(local_rows.unwrap_or_default());
+        self.staging.keep_local_rows(local_rows.into_iter().flatten().chain(uncounted));
         if let Some(replaced) = removal.as_ref().map(|removal| &removal.known.fact) {
             if replaced.id_scope != merged.fact.id_scope {
                 self.staging.remove(Table::Identity, FactKey::of(tenant, replaced).bytes().to_vec());
@@ -837,25 +1014,77 @@ impl Writer {
             }
         }
         let usage = self.remove(tenant, &mut head, usage, removal);
-        self.sequence = self.next_sequence();
-        head.sequence = self.sequence;
+        self.append(tenant, &mut head, usage, &merged.fact);
         let accepted = Accepted { repeated: false, stored_at: Some(head.sequence), ..unchanged };
-        if merged.fact.first.node == self.node || may_replace_others(&merged.fact) {
-            self.shared.own_facts_up_to.store(head.sequence, Ordering::SeqCst);
-        }
-        if merged.fact.amendments.has_erasures() {
-            self.shared.last_erasure.store(head.sequence, Ordering::SeqCst);
-        }
-        let key = FactKey::of(tenant, &merged.fact);
-        let (location, bytes) = self.staging.put_fact(tenant, &merged.fact, key, head.sequence);
-        self.staging.put_history(tenant, artifact, &mut head.history, (merged.fact.place(), location));
-        let hash = FactHash::of(tenant, &merged.fact);
-        self.fingerprint.add_hash(hash);
-        self.fact_changes.push(FactChange::Added { sequence: head.sequence, key, hash });
-        self.set_usage(tenant, StoredUsage { facts: usage.facts + 1, bytes: usage.bytes + bytes });
         self.note_if_retired(&head);
         self.change(head_key, accepted.token, head);
         Ok(accepted)
+    }
+
+    /// Stages a fact at the end of the log. `usage` is that of its tenant without it.
+    fn append(&mut self, tenant: &TenantId, head: &mut StoredHead, usage: StoredUsage, fact: &Fact) {
+        self.sequence = self.next_sequence();
+        head.sequence = self.sequence;
+        if fact.first.node == self.node || may_replace_others(fact) {
+            self.shared.own_facts_up_to.store(head.sequence, Ordering::SeqCst);
+        }
+        if fact.amendments.has_erasures() {
+            self.shared.last_erasure.store(head.sequence, Ordering::SeqCst);
+        }
+        let key = FactKey::of(tenant, fact);
+        let (location, bytes) = self.staging.put_fact(tenant, fact, key, head.sequence);
+        self.staging.put_history(tenant, fact.artifact(), &mut head.history, (fact.place(), location));
+        let hash = FactHash::of(tenant, fact);
+        self.fingerprint.add_hash(hash);
+        self.fact_changes.push(FactChange::Added { sequence: head.sequence, key, hash });
+        self.set_usage(tenant, usage.and(StoredUsage { facts: 1, bytes }));
+    }
+
+    /// Removes a stored fact without a merge, and appends its successor, if it has one. That has the same key and the same effect.
+    fn replace(
+        &mut self,
+        tenant: &TenantId,
+        head: &mut StoredHead,
+        fact: &Fact,
+        successor: Option<&Fact>,
+    ) -> Result<(), ReadError> {
+        let known = self.staging.known_fact(tenant, fact)?.in_artifact.filter(|known| known.fact == *fact);
+        let removal = self.staging.removal(known.ok_or(ReadError::Dangling { sequence: head.sequence })?)?;
+        let usage = self.usage(tenant)?;
+        let uncounted = self.uncounted_row(tenant, Some(fact), successor)?;
+        // From here on nothing fails.
+        self.staging.keep_local_rows(uncounted);
+        let usage = self.remove(tenant, head, usage, Some(removal));
+        if let Some(successor) = successor {
+            self.append(tenant, head, usage, successor);
+        } else {
+            self.set_usage(tenant, usage);
+            self.staging.remove(Table::Identity, FactKey::of(tenant, fact).bytes().to_vec());
+        }
+        Ok(())
+    }
+
+    /// The part of a tenant's usage that its quota leaves out.
+    fn uncounted(&self, tenant: &TenantId) -> Result<StoredUsage, ReadError> {
+        let row = self.staging.get(Table::Meta, &layout::uncounted(tenant))?;
+        Ok(row.map(|row| v1::decode_usage(&row)).transpose()?.unwrap_or_default())
+    }
+
+    /// Its new row when one fact of an artifact replaces another. `None` if it stays, or if the upgrade has yet to count that artifact.
+    fn uncounted_row(
+        &self,
+        tenant: &TenantId,
+        removed: Option<&Fact>,
+        added: Option<&Fact>,
+    ) -> Result<Option<LocalRow>, ReadError> {
+        let [removed, added] = [removed, added].map(|fact| fact.filter(|fact| !fact.counts_for_quota()));
+        let Some((fact, upgrade)) = removed.or(added).zip(self.upgrade.as_ref()) else { return Ok(None) };
+        if upgrade.next_head.as_ref().is_some_and(|next| layout::head(tenant, fact.artifact()) >= *next) {
+            return Ok(None);
+        }
+        let [removed, added] = [removed, added].map(|fact| fact.map(|fact| StoredUsage::of(tenant, fact)));
+        let usage = self.uncounted(tenant)?.and(added.unwrap_or_default()).without(removed.unwrap_or_default());
+        Ok(Some((layout::uncounted(tenant), v1::encode_usage(usage))))
     }
 
     /// A history that fits its head is quick to read again.
@@ -886,14 +1115,13 @@ impl Writer {
         removal: Option<Removal>,
     ) -> StoredUsage {
         let Some(removal) = removal else { return usage };
-        let bytes = v1::encode_fact(tenant, &removal.known.fact).len() as u64;
+        let removed = StoredUsage::of(tenant, &removal.known.fact);
         self.discount(tenant, &removal);
         if self.may_stand_for_own_write(&removal.known) {
             self.shared.own_replacements_up_to.store(self.next_sequence(), Ordering::SeqCst);
         }
         self.staging.remove_fact(tenant, &mut head.history, removal);
-        // The usage of a store that was migrated from format 2 may be inexact.
-        StoredUsage { facts: usage.facts.saturating_sub(1), bytes: usage.bytes.saturating_sub(bytes) }
+        usage.without(removed)
     }
 
     /// Whether this node has stamped a fact last, or the fact may have replaced such a one.
@@ -1028,7 +1256,7 @@ pub(crate) fn token_of(projection: &Projection, artifact: &ArtifactId) -> Token 
 
 /// Whether a fact is a join or a tombstone.
 fn may_replace_others(fact: &Fact) -> bool {
-    fact.first != fact.last || fact.transition().is_none()
+    fact.first != fact.last || matches!(fact.body, Body::Tombstone(_))
 }
 
 /// How many refs the transition brings that the artifact does not have.
