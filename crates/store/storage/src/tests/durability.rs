@@ -231,11 +231,12 @@ fn a_directory_that_cannot_be_made_is_a_clear_error() {
     assert!(error.to_string().contains("file"), "{error}");
 }
 
-/// A retirement takes the older tombstone out of the log. Until it is durable a crash may bring that one back, so no page
+/// In the previous format, a retirement takes the older tombstone out of the log. Until it is durable a crash may bring that one back, so no page
 /// may say that there was nothing at its place.
 #[tokio::test]
 async fn a_feed_page_waits_until_the_removal_of_a_fact_is_durable() {
     let (engine, gate) = gated();
+    crate::format::label_previous(&*engine, StoredIdentity { node: NodeId::new(7), incarnation: 9 }).unwrap();
     let store = Fixture::on(Arc::clone(&engine) as Arc<dyn Engine>);
     let retire = || store.projections.retire(&store.tenant, artifact("spec"), Expectation::Any, author());
     store.accept(draft("spec", "t-1", "draft")).await;
