@@ -25,6 +25,7 @@ mod anti_entropy;
 mod attributes;
 mod compaction;
 mod conflicts;
+mod deletions;
 mod durability;
 mod engine_recovery;
 mod fairness;
@@ -48,6 +49,7 @@ mod repair_laws;
 mod repairs;
 mod replicas;
 mod titles;
+mod upgrade;
 mod write_log;
 mod writes;
 

@@ -42,10 +42,10 @@ pub use overview::{Activity, ActivityList, ArtifactConflicts, ConflictList, Name
 pub use states::open_schema;
 pub use states::{
     ActivityKind, ActivityState, CompactionState, FreshnessState, LedgerState, MemberState, NodeState, RefKind,
-    RefReason, RemainderReason, SourceKind, TokenSource, TokenState,
+    RefReason, RemainderReason, SourceKind, TokenSource, TokenState, UndeleteOutcome,
 };
 pub use tokens::{ApiToken, CreatedToken, NewToken, RevokedToken, Rights, TokenPage};
-pub use transitions::{HistoryEntry, HistoryPage, NewTransition, Retirement, RetirementPage};
+pub use transitions::{HistoryEntry, HistoryPage, NewTransition, Retirement, RetirementPage, UndeleteRequest, Undeleted};
 pub use writes::{
     Amendment, Amendments, EraseRequest, FieldChange, LoggedWrite, Remainder, RepairExample, RepairStep, UndoRequest,
     UnknownPast, WriteFeedPage, WritePage, WriteSelection,
@@ -127,7 +127,7 @@ pub struct Projection {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(format = DateTime)]
     pub occurred_at: Option<String>,
-    /// Since when it has this status: the earliest of the `since`, the `occurred_at` and the first acceptance of that transition.
+    /// Since when it has this status: the time of the first transition in a row that gave it, or the latest `since` that one of them has.
     #[schema(format = DateTime)]
     pub since: String,
     /// Its title, if it has one.

@@ -86,6 +86,10 @@ open_enums! {
         TextInTransitionId = "text_in_transition_id", TextInArtifactId = "text_in_artifact_id", TextInAuthor = "text_in_author",
         SimilarValue = "similar_value",
     }
+    /// What a request to bring back an artifact has done, or why it has done nothing.
+    UndeleteOutcome {
+        Restored = "restored", NotRetired = "not_retired", Undone = "undone", Purged = "purged", NotSelected = "not_selected",
+    }
     /// The state of a node, as it reports it.
     NodeState {
         Starting = "starting", CatchingUp = "catching_up", Ready = "ready", ClockFenced = "clock_fenced",
