@@ -57,7 +57,7 @@ pub(super) fn apply(path: &Path, text: &str, config: &mut Config) -> Result<Defe
         };
         match tables(setting, &value) {
             Some(tables) => {
-                set_tokens(config, tables).map_err(|rule| ConfigError::of_rule(setting.key, origin.clone(), &rule))?
+                set_tokens(config, tables).map_err(|rule| ConfigError::of_rule(setting.key, origin.clone(), &rule))?;
             }
             None => {
                 let text = text_of(&value).map_err(|rule| ConfigError::of_rule(setting.key, origin.clone(), &rule))?;

@@ -7,7 +7,6 @@ mod projects;
 mod reads;
 /// The generated code again, because it has the client only in the build of a test.
 #[expect(
-    dead_code,
     unreachable_pub,
     unused_qualifications,
     clippy::allow_attributes,

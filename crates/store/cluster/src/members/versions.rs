@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use plimsoll_wire::peer::v1::Versions;
 use plimsoll_wire::peer::KEEPS_EACH_DELETION;
+use plimsoll_wire::peer::v1::Versions;
 
 use crate::context::Context;
 

@@ -5,9 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use plimsoll_domain::id::{ArtifactId, NodeId, TenantId};
-use plimsoll_domain::projection::{Effect, Erasure, Fact, Field, Projection, Repair, Selection, Signature};
-use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
+use plimsoll_domain::id::{ArtifactId, TenantId};
+use plimsoll_domain::projection::{Effect, Erasure, Fact, Field, Projection, Repair, Selection};
 
 use crate::engine::Direction;
 use crate::error::{ReadError, WriteError};

@@ -45,7 +45,9 @@ pub use states::{
     RefReason, RemainderReason, SourceKind, TokenSource, TokenState, UndeleteOutcome,
 };
 pub use tokens::{ApiToken, CreatedToken, NewToken, RevokedToken, Rights, TokenPage};
-pub use transitions::{HistoryEntry, HistoryPage, NewTransition, Retirement, RetirementPage, UndeleteRequest, Undeleted};
+pub use transitions::{
+    HistoryEntry, HistoryPage, NewTransition, Retirement, RetirementPage, UndeleteRequest, Undeleted,
+};
 pub use writes::{
     Amendment, Amendments, EraseRequest, FieldChange, LoggedWrite, Remainder, RepairExample, RepairStep, UndoRequest,
     UnknownPast, WriteFeedPage, WritePage, WriteSelection,
