@@ -146,6 +146,36 @@ async fn a_quick_neighbour_makes_up_for_a_slow_one() {
     stop_all(members).await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn the_neighbour_that_writes_do_not_need_gets_fewer_pages_and_is_soon_complete() {
+    const WRITES: usize = 40;
+    let net = Net::default();
+    let mut members = Vec::new();
+    for number in 1..=3 {
+        members.push(net.start(Spec { sync_time: Duration::from_millis(1), ..Spec::new(number, "eu") }).await);
+    }
+    until_all_connected(&members).await;
+    sleep(PROMPT).await;
+    let mut neighbours = [&members[1], &members[2]];
+    neighbours.sort_by_key(|member| member.projections.identity().node);
+    // As when clients post all the time, there is always a write that waits.
+    let awaiting = members[0].cluster.awaiting(None);
+    let mut progress = [Vec::new(), Vec::new()];
+    for number in 0..WRITES {
+        members[0].assert_copied(&format!("t-{number}")).await;
+        for (sequences, neighbour) in progress.iter_mut().zip(neighbours) {
+            sequences.push(neighbour.projections.position().sequence);
+        }
+    }
+    let [preferred, spare] = progress.map(|sequences| sequences.chunk_by(u64::eq).count());
+    assert_eq!(preferred, WRITES);
+    assert!(spare <= WRITES / 2, "the spare neighbour got {spare} pages");
+    sleep(PROMPT).await;
+    assert!(neighbours[1].has(&format!("t-{}", WRITES - 1)).await);
+    drop(awaiting);
+    stop_all(members).await;
+}
+
 /// The feed of the neighbour that stays begins anew, with another filter.
 #[tokio::test(start_paused = true)]
 async fn every_write_has_its_copy_while_a_third_node_stops() {
