@@ -82,9 +82,7 @@ pub(crate) struct Peer {
     pub(crate) disconnected_at: Instant,
     /// How far its feed is applied here (`feed_in`).
     pub(crate) watermark: Watermark,
-    /// The sequence up to which it has acknowledged this node's feed (`feed_out`).
-    pub(crate) acknowledged: u64,
-    /// Which writes of this node it has, and how quickly it confirms them (`feed_out`, `second_copy`).
+    /// How far it has this node's feed, and how quickly it confirms writes (`feed_out`, `second_copy`).
     pub(crate) confirmations: Confirmations,
     /// The number of open feeds from this node to it (`feed_out`).
     pub(crate) outgoing_feeds: usize,
@@ -140,7 +138,6 @@ impl Peer {
             link: None,
             disconnected_at: Instant::now(),
             watermark: Watermark::default(),
-            acknowledged: 0,
             confirmations: Confirmations::default(),
             outgoing_feeds: 0,
             incoming_connections: 0,
@@ -340,7 +337,6 @@ impl Roster {
     /// Records a peer's acknowledgement of this node's feed. This node has stamped nothing after `own_facts_up_to`.
     pub(crate) fn acknowledge(&self, node: NodeId, sequence: u64, own_facts_up_to: u64) {
         self.update(node, |peer| {
-            peer.acknowledged = peer.acknowledged.max(sequence);
             peer.confirmations.record_acknowledgement(sequence, own_facts_up_to, Instant::now());
         });
         self.acknowledged.send_replace(());

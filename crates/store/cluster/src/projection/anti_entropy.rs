@@ -279,8 +279,8 @@ fn differing(context: &Context, own: Fingerprint) -> Vec<Differing> {
             let link = peer.link.clone()?;
             let theirs = heartbeat.facts;
             let is_followed = peer.outgoing_feeds > 0;
-            let is_idle =
-                heartbeat.sequence <= peer.watermark.sequence && (!is_followed || position <= peer.acknowledged);
+            let is_idle = heartbeat.sequence <= peer.watermark.sequence
+                && (!is_followed || position <= peer.confirmations.acknowledged());
             let fingerprints = Fingerprints { theirs, own };
             let is_catching_up = !(is_ready && heartbeat.ready);
             (theirs != own).then(|| Differing { node: *node, link, fingerprints, is_idle, is_catching_up })

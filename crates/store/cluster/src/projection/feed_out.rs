@@ -249,11 +249,7 @@ impl<'a> FeedSender<'a> {
             Position { sequence: 0, ..here }
         };
         let at = if self.wanted == Wanted::Own && planted::has(Bug::RelayLoses) { here } else { at };
-        // Earlier acknowledgements are void: the follower may have been restored from a backup.
-        self.context.roster.update(self.follower, |peer| {
-            peer.acknowledged = at.sequence;
-            peer.confirmations.begin_feed(at.sequence, here.sequence);
-        });
+        self.context.roster.update(self.follower, |peer| peer.confirmations.begin_feed(at.sequence, here.sequence));
         self.send(&Downstream::Begins { incarnation: at.incarnation, after: at.sequence }).await?;
         Ok(at)
     }

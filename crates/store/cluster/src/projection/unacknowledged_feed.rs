@@ -31,7 +31,7 @@ pub(crate) async fn run(context: Arc<Context>) {
         second_copy::alone_for(&context);
         let now: BTreeMap<NodeId, u64> = context.roster.view(|peers| {
             let follows = |(_, peer): &(&NodeId, &Peer)| !peer.entry.gone && peer.outgoing_feeds > 0;
-            peers.iter().filter(follows).map(|(node, peer)| (*node, peer.acknowledged)).collect()
+            peers.iter().filter(follows).map(|(node, peer)| (*node, peer.confirmations.acknowledged())).collect()
         });
         // A member that is still catching up counts as long as it makes progress.
         let is_replicated = now.iter().any(|(node, up_to)| *up_to >= sequence || acknowledged.get(node) < Some(up_to));

@@ -29,7 +29,9 @@ const BACKLOG_MAX: u64 = 4_096;
 
 #[derive(Debug, Default)]
 pub(crate) struct Confirmations {
-    /// The member has every write of this node up to this sequence.
+    /// The member has the feed up to this sequence.
+    acknowledged: u64,
+    /// The member has every write of this node up to this sequence. A gap keeps it behind `acknowledged`.
     up_to: u64,
     /// The end of the latest page that was sent.
     sent_up_to: u64,
@@ -60,6 +62,11 @@ struct Gap {
 }
 
 impl Confirmations {
+    /// The sequence up to which the member has acknowledged this node's feed.
+    pub(crate) const fn acknowledged(&self) -> u64 {
+        self.acknowledged
+    }
+
     /// Whether the member has the write that this node has stored at a sequence.
     pub(crate) const fn has(&self, sequence: u64) -> bool {
         self.up_to >= sequence
@@ -73,7 +80,8 @@ impl Confirmations {
     /// Records that a feed begins after a sequence, while the log ends at `end`. Feeds also begin anew whenever a third member comes or goes,
     /// so a small backlog changes nothing.
     pub(crate) fn begin_feed(&mut self, after: u64, end: u64) {
-        // The member may have been restored from a backup.
+        // Earlier acknowledgements are void: the member may have been restored from a backup.
+        self.acknowledged = after;
         self.up_to = self.up_to.min(after);
         self.sent_up_to = after;
         self.timed = None;
@@ -101,6 +109,7 @@ impl Confirmations {
 
     /// Records that the member has the feed up to a sequence on its disk. This node has stamped nothing after `own_facts_up_to`.
     pub(crate) fn record_acknowledgement(&mut self, sequence: u64, own_facts_up_to: u64, now: Instant) {
+        self.acknowledged = self.acknowledged.max(sequence);
         self.gaps.retain(|gap| gap.replaced_by > sequence);
         let complete = self.gaps.iter().map(|gap| gap.after).fold(sequence, u64::min);
         self.up_to = self.up_to.max(complete);
