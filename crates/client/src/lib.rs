@@ -137,7 +137,7 @@ pub use versions::is_older;
 pub use whereabouts::{CompareQuery, WhereQuery};
 pub use writes::{WriteFeed, WriteLog, WriteOrder};
 
-/// The formats of the store and of the ledger. [`wire::http::v1`] has the JSON of all routes.
+/// The JSON of all routes, problem documents, and the store's formats for backups.
 pub mod wire {
     pub use plimsoll_wire::{backup, problem, record};
 

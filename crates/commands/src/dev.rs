@@ -35,8 +35,8 @@ use run::{RunArguments, control};
 use show::{LEDGER_NODES_MIN, Stage, Tour};
 
 /// That a node is cut off is part of the show, and so is a conflict: neither is worth a warning.
-const LOG: &str = "warn,plimsoll_cluster=error,plimsoll_ledger_cluster=error,plimsoll_cluster::projection::unacknowledged_feed=off,\
-                   plimsoll_storage::projection::commit::group=error";
+const LOG: &str = "warn,plimsoll_cluster=error,plimsoll_ledger_cluster=error,\
+                   plimsoll_cluster::projection::unacknowledged_feed=off,plimsoll_storage::projection::commit::writer=error";
 
 /// What `dev` takes.
 #[derive(Debug, Args)]

@@ -1,4 +1,4 @@
-//! How open pages learn that the history of a repository has changed. The crate `node` has the repositories.
+//! How open pages learn that the history of a repository has changed. The ledger's server has the repositories.
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;

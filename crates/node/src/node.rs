@@ -396,8 +396,8 @@ fn store_options(options: &ProjectionOptions, platform: &Platform, clock: &NodeC
 
 #[cfg(test)]
 mod tests {
-    #[cfg(debug_assertions)]
     mod grpc;
+    #[cfg(debug_assertions)]
     mod panics;
 
     use std::collections::BTreeSet;

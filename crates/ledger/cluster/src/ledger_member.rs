@@ -27,7 +27,8 @@ const FORMING_TIME_MAX: Duration = Duration::from_secs(6);
 
 const SEAT_ANSWER_TIME_MAX: Duration = Duration::from_secs(10);
 
-/// It exists before the cluster starts. The node then starts Raft and the files of packages through it, or says that it runs without them.
+/// This node's part in the ledger. It is created before the cluster, which calls it. The node later starts Raft and the replication of files
+/// through it, or calls [`LedgerMember::run_without_ledger`].
 #[derive(Default)]
 pub struct LedgerMember {
     /// Set when the node starts its ledger.
@@ -123,7 +124,7 @@ impl Ledger for LedgerMember {
         self.consensus().is_some_and(|ledger| ledger.status().is_ok_and(|status| status.voters.len() > 1))
     }
 
-    fn describe(&self) -> Option<InitLedger> {
+    fn init_status(&self) -> Option<InitLedger> {
         let status = self.consensus().and_then(|ledger| ledger.status().ok());
         let ledger = status.map(|status| InitLedger {
             id: status.id,
@@ -160,13 +161,18 @@ impl Ledger for LedgerMember {
         })
     }
 
-    fn check_forget(&self, members: Members, node: NodeId, has_seat: bool) -> BoxFuture<'_, Result<(), QuorumRisk>> {
+    fn check_forget(
+        &self,
+        members: Members,
+        node: NodeId,
+        is_raft_member: bool,
+    ) -> BoxFuture<'_, Result<(), QuorumRisk>> {
         Box::pin(async move {
-            consensus::check_forget(&LedgerLinks::new(members), self.consensus().as_ref(), node, has_seat).await
+            consensus::check_forget(&LedgerLinks::new(members), self.consensus().as_ref(), node, is_raft_member).await
         })
     }
 
-    fn ask_for_seat<'a>(&'a self, link: &'a Link) -> BoxFuture<'a, bool> {
+    fn ask_if_raft_member<'a>(&'a self, link: &'a Link) -> BoxFuture<'a, bool> {
         Box::pin(async {
             let question = encode_question(&Question::Standing);
             let answer = link.ask_for(Endpoint::Ledger, question, SEAT_ANSWER_TIME_MAX, decode_answer).await;

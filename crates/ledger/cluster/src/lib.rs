@@ -1,6 +1,6 @@
-//! Internal crate: what the ledgers of a cluster's nodes say to each other.
+//! Internal crate: Raft for the ledger, and the replication of the files of packages.
 //!
-//! - [`ledger_member`]: a node's part in all of this. The cluster calls it, and it starts the next two.
+//! - [`ledger_member`]: what the cluster calls. It starts `consensus` and `blobs`.
 //! - [`consensus`]: Raft, which orders the events.
 //! - [`blobs`]: replication of the files of packages.
 //! - `ledger_links` and `link_pool`: the routes that requests take to other members. `rpc_server` answers theirs.

@@ -34,13 +34,14 @@ pub trait Ledger: Send + Sync {
     /// Whether this node keeps files of packages, and how many it lacks.
     fn files(&self) -> Files;
 
+    /// Whether this node has a working ledger, and so could be made a voter.
     fn could_vote(&self) -> bool;
 
     /// Whether the ledger has more than one voter.
     fn has_several_voters(&self) -> bool;
 
     /// What `plimsoll cluster init` needs to know. `None` if this node runs without a ledger.
-    fn describe(&self) -> Option<InitLedger>;
+    fn init_status(&self) -> Option<InitLedger>;
 
     /// Tries to form a new ledger.
     fn form(&self) -> BoxFuture<'_, ()>;
@@ -51,11 +52,16 @@ pub trait Ledger: Send + Sync {
     /// Returns once other members lead the ledger and vote on it instead of this one.
     fn until_replaced(&self) -> BoxFuture<'_, ()>;
 
-    /// Checks that the ledger keeps its quorum without a member that is down. `has_seat` says whether that member is known to take part.
-    fn check_forget(&self, members: Members, node: NodeId, has_seat: bool) -> BoxFuture<'_, Result<(), QuorumRisk>>;
+    /// Checks that the ledger keeps its quorum without a member that is down. `is_raft_member` says whether that member is known to be a Raft member.
+    fn check_forget(
+        &self,
+        members: Members,
+        node: NodeId,
+        is_raft_member: bool,
+    ) -> BoxFuture<'_, Result<(), QuorumRisk>>;
 
-    /// Asks a member whether it takes part in the ledger. No answer counts as no.
-    fn ask_for_seat<'a>(&'a self, link: &'a Link) -> BoxFuture<'a, bool>;
+    /// Asks a member whether it is a Raft member. No answer counts as no.
+    fn ask_if_raft_member<'a>(&'a self, link: &'a Link) -> BoxFuture<'a, bool>;
 }
 
 /// Why a member must stay for now. Nothing has changed.

@@ -1,4 +1,4 @@
-//! What the routes of all products share. It names no product: the crate `node` mounts them.
+//! What the routes of all products share. The crate `node` mounts them.
 //!
 //! - [`app`] is the state that they share, and [`mounted`] pairs it with the state of a product.
 //! - [`server`] accepts and serves connections, with [`https`] if that is configured. [`idle_connections`] closes silent ones,

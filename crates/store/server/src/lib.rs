@@ -1,9 +1,9 @@
-//! Internal crate: the kernel of a node, and the projection store on top of it.
+//! Internal crate: a node's HTTP server, and the routes of the projection store.
 //!
-//! - [`http`], [`tasks`], [`metrics`], [`settings`]: the mechanisms that all products share. They name no product.
+//! - [`http`], [`tasks`], [`metrics`], [`settings`]: the mechanisms that all products share. They know the ledger only by its name, and through [`http::ledger`].
 //! - [`projections`]: the routes and tasks of the projection store.
 //!
-//! The crate `node` adds the products of the ledger and the console.
+//! The crate `node` adds the ledger's routes and the console.
 
 pub mod fixture;
 pub mod http;

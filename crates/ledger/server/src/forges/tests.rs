@@ -1,6 +1,6 @@
 //! What polling costs: the requests of a busy and of an idle hour at each forge, in simulated time.
 //!
-//! `PLIMSOLL_TEST_LONG=1 cargo test -p plimsoll-node forges::tests -- --nocapture` prints the figures of the manual.
+//! `PLIMSOLL_TEST_LONG=1 cargo test -p plimsoll-ledger-server forges::tests -- --nocapture` prints the figures of the manual.
 
 mod forge;
 

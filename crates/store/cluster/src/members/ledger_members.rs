@@ -18,7 +18,7 @@ pub(crate) fn contains(context: &Context, member: NodeId) -> bool {
 
 /// Asks the member for its seat, unless that is known. After any failure, the next call asks again.
 pub(crate) async fn learn(context: &Context, link: &Link, member: NodeId) {
-    if contains(context, member) || !context.ledger.ask_for_seat(link).await {
+    if contains(context, member) || !context.ledger.ask_if_raft_member(link).await {
         return;
     }
     match context.projections.set_notes(vec![(&note_name(member), vec![1])]).await {

@@ -30,7 +30,7 @@ impl Ledger for NoLedger {
         false
     }
 
-    fn describe(&self) -> Option<InitLedger> {
+    fn init_status(&self) -> Option<InitLedger> {
         None
     }
 
@@ -50,7 +50,7 @@ impl Ledger for NoLedger {
         ready(Ok(())).boxed()
     }
 
-    fn ask_for_seat(&self, _: &Link) -> BoxFuture<'_, bool> {
+    fn ask_if_raft_member(&self, _: &Link) -> BoxFuture<'_, bool> {
         ready(false).boxed()
     }
 }

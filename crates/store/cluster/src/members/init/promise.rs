@@ -24,7 +24,7 @@ pub(crate) async fn give(context: &Context, request: InitRequest) -> Result<Init
         cluster: context.identity.id(),
         stage: stage(context)?,
         refusal: refusal(context).map(str::to_owned),
-        ledger: context.ledger.describe(),
+        ledger: context.ledger.init_status(),
         unmet_seeds,
     };
     // Last, so that a crash cannot take back the stage that was reported.
