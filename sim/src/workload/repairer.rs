@@ -131,7 +131,7 @@ impl Repairer<'_> {
             self.send(Method::DELETE, &format!("/projections/{}", encoded(artifact)), String::new()).await;
         tracing::info!(artifact, node, outcome = ?attempt.outcome, "was told of the deletion");
         let is_upgraded = is_upgraded && clients.is_current(store);
-        let is_absent = matches!(&attempt.outcome, Outcome::Refused { problem, .. } if problem.starts_with("404"));
+        let is_absent = is_not_found(&attempt);
         let artifact = artifact.to_owned();
         let deletion = Deletion { artifact: artifact.clone(), not_before, is_upgraded, attempt };
         clients.history.repairs().deletions.push(deletion);
@@ -151,11 +151,12 @@ impl Repairer<'_> {
         let (attempt, body) = self.send(Method::POST, &path, json!({}).to_string()).await;
         let (told, answer) = (true_time(), body["outcome"].as_str());
         tracing::info!(name, artifact, node, outcome = ?attempt.outcome, answer, "was told of the undelete");
+        let is_absent = is_not_found(&attempt);
         let mut covered = Vec::new();
-        if let Some(answer) = answer
+        if (answer.is_some() || is_absent)
             && let Some(after) = self.log_at(store, Some(artifact)).await
         {
-            let decided = if answer == "restored" { Decided::Restored } else { Decided::NotRestored };
+            let decided = if answer == Some("restored") { Decided::Restored } else { Decided::NotRestored };
             if decided == Decided::Restored {
                 covered = hiding_deletions(&before, artifact).into_iter().flatten().map(|one| one.id.clone()).collect();
             }
@@ -165,6 +166,9 @@ impl Repairer<'_> {
             } else {
                 covered.clear();
             }
+        }
+        if is_absent {
+            return;
         }
         let selection = Selection::Deletions { artifact: artifact.to_owned(), author: None };
         let command = Command { name: name.clone(), verb: Verb::Undo, selection, not_before, attempt, covered };
@@ -248,6 +252,10 @@ impl Repairer<'_> {
     const fn inspector(&self) -> Inspector<'_> {
         Inspector { clients: self.clients, node: self.clients.nearest }
     }
+}
+
+fn is_not_found(attempt: &Try) -> bool {
+    matches!(&attempt.outcome, Outcome::Refused { problem, .. } if problem.starts_with("404"))
 }
 
 /// A write with another stamp may have been purged and posted again, or have left the selection.

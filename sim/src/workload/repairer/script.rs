@@ -30,7 +30,7 @@ const REVIVAL_DELAY_MAX: Duration = Duration::from_secs(16);
 const STATUSES: [&str; 2] = ["up", "down"];
 
 /// A `since` from before any run.
-const LONG_AGO: &str = "2026-01-01T00:00:00.000000000Z";
+const LONG_AGO: &str = "2026-01-01T00:00:00.000000000+00:00";
 
 const FIELDS: [&str; 3] = ["title", "url", "attribute:owner"];
 

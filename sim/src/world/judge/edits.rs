@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::{Judge, PATIENCE, text};
 use crate::client::{Answer, Asking, ask, encoded};
-use crate::history::edits::{Content, Shown, State, Transition, View};
+use crate::history::edits::{Content, ProducedRef, Shown, State, Transition, View};
 use crate::history::followed::Version;
 use crate::history::listing::{Listing, Query};
 use crate::workload::list;
@@ -82,6 +82,12 @@ fn transition_of(entry: &Value) -> anyhow::Result<Transition> {
     // The entry of a post without a status has the artifact's status at that point.
     if entry["callback"] == true {
         content.status = None;
+    }
+    // Only an upgraded store keeps the pending form of a ref that one post both opens and resolves.
+    if let [opened, resolved] = content.produced_refs.as_slice()
+        && *opened == ProducedRef::pending(resolved.name.clone())
+    {
+        content.produced_refs.remove(0);
     }
     let occurred_at = entry["occurred_at"].as_str().map(str::to_owned);
     Ok(Transition { id: text(entry, "transition_id"), stamp: text(entry, "stamp"), occurred_at, content })
