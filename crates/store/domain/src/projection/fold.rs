@@ -288,10 +288,9 @@ impl Projection {
         self.registers.withdraw(|place| Some(place) <= floor);
         if mentions.is_loaded() {
             for hidden in history.between(old_floor, floor) {
-                mentions.remove(&hidden?);
+                self.hide_refs((rows, mentions), &hidden?);
             }
-        }
-        if self.refs.count > 0 {
+        } else if self.refs.count > 0 {
             mentions.load(|| history.between(floor, None))?;
             rows.replace();
             self.refs = RefsDigest::default();
@@ -303,6 +302,32 @@ impl Projection {
             coverage::hit(Mark::LateTombstone);
         }
         Ok(())
+    }
+
+    /// Takes the refs of a fact that has become hidden out of the state. `mentions` is loaded, and stands in for the rows.
+    fn hide_refs(&mut self, (rows, mentions): (&mut RefRows, &mut Mentions), hidden: &Fact) {
+        let Some(transition) = hidden.live_transition() else { return };
+        for ProducedRef { key, .. } in transition.ref_states() {
+            if let Some(state) = mentions.state_of(key) {
+                rows.load(key.clone(), state);
+            }
+        }
+        mentions.remove(hidden);
+        self.restate_refs((rows, mentions), transition.ref_states());
+    }
+
+    /// Gives refs the state that the remaining transitions give them.
+    fn restate_refs<'a>(
+        &mut self,
+        (rows, mentions): (&mut RefRows, &Mentions),
+        refs: impl IntoIterator<Item = &'a ProducedRef>,
+    ) {
+        for ProducedRef { key, .. } in refs {
+            rows.remove(&mut self.refs, key);
+            if let Some(state) = mentions.state_of(key) {
+                rows.merge(&mut self.refs, key, state);
+            }
+        }
     }
 
     /// Takes the values and refs of a stored transition out of the state, as if it had never arrived. The stamp of the token stays. `rows` has
@@ -320,7 +345,6 @@ impl Projection {
         if self.hides(known.place()) {
             return Ok(());
         }
-        self.withdraw_values(known.place(), history)?;
         let successor = (!self.hides(successor.place())).then_some(successor);
         let may_change = |produced: &&ProducedRef| {
             let key = &produced.key;
@@ -335,23 +359,24 @@ impl Projection {
             mentions.load(|| history.between(self.floor(), None))?;
         }
         mentions.remove(known);
-        for ProducedRef { key, .. } in changing {
-            rows.remove(&mut self.refs, key);
-            if let Some(state) = mentions.state_of(key) {
-                rows.merge(&mut self.refs, key, state);
-            }
-        }
-        Ok(())
+        self.restate_refs((rows, mentions), changing);
+        self.withdraw_values(mentions, known, history)
     }
 
-    /// Gives each register that has its value from one place the latest value before that.
-    fn withdraw_values<H: History>(&mut self, place: Place, history: &H) -> Result<(), H::Error> {
+    /// Gives each register that has its value from `known` the latest value before that. `mentions` no longer counts `known`.
+    fn withdraw_values<H: History>(
+        &mut self,
+        mentions: &mut Mentions,
+        known: &Fact,
+        history: &H,
+    ) -> Result<(), H::Error> {
+        let place = known.place();
         if self.deciding_places().any(|deciding| deciding == place) {
             coverage::hit(Mark::ValueWithdrawn);
         }
-        let written = self.registers.written();
+        let expected = mentions.registers().unwrap_or_else(|| self.registers.written());
         self.registers.withdraw(|of_value| of_value == place);
-        if self.registers.written() == written {
+        if self.registers.written() >= expected {
             return Ok(());
         }
         // These facts were applied before, so they can only fill what has just been emptied.
@@ -360,9 +385,14 @@ impl Projection {
             if let Some(transition) = fact.live_transition() {
                 self.registers.merge(fact.place(), &transition.metadata);
             }
-            if self.registers.written() == written {
-                break;
+            if self.registers.written() >= expected {
+                return Ok(());
             }
+        }
+        // The search has read all earlier facts in vain. With the index, that does not happen again for each of the other registers.
+        if !mentions.is_loaded() && self.registers.written() > 0 {
+            mentions.load(|| history.between(self.floor(), None))?;
+            mentions.remove(known);
         }
         Ok(())
     }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use plimsoll_domain::id::{ArtifactId, TenantId};
-use plimsoll_domain::projection::{Place, PurgeCheck, purge_until};
+use plimsoll_domain::projection::{Fact, Place, PurgeCheck, purge_until};
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 use plimsoll_wire::record::v2::StoredHead;
 
@@ -33,10 +33,14 @@ impl Projections {
         deletion: Timestamp,
     ) -> Result<bool, ReadError> {
         let place = Some(Place::from(deletion));
-        // Only an artifact that has had a status can be deleted. So without one its transitions are gone, even if the retention is longer by now.
+        // Only an artifact with a status or an undone transition can be deleted. So without those its transitions are gone, even if the
+        // retention is longer by now.
+        let is_evidence = |fact: &Fact| {
+            let is_marked = fact.transition().is_some() && fact.amendments.undo_mark().is_some();
+            fact.is_remainder || fact.posted_status().is_some() || is_marked
+        };
         let before = (Between { after: None, before: place }, Direction::Backward);
-        let mut statuses = Walk::new(self, of, before, |fact| fact.is_remainder || fact.posted_status().is_some());
-        if statuses.next().await?.is_none_or(|fact| fact.is_remainder) {
+        if Walk::new(self, of, before, is_evidence).next().await?.is_none_or(|fact| fact.is_remainder) {
             return Ok(true);
         }
         let mut check = PurgeCheck::new(&of.2.projection, deletion, self.purge_cutoff(), self.retention.period);
@@ -55,6 +59,12 @@ impl Projections {
         of: (&TenantId, &ArtifactId, &StoredHead),
         mut deletions: &[Timestamp],
     ) -> Result<Option<Timestamp>, ReadError> {
+        // Each check of an old deletion can read much of the history. Usually nothing is purged, and the earliest one shows that.
+        if let [earliest, _, ..] = deletions
+            && !self.may_be_purged(of, *earliest).await?
+        {
+            return Ok(None);
+        }
         let mut latest = None;
         while let Some(middle) = deletions.get(deletions.len() / 2).copied() {
             let (earlier, later) = deletions.split_at(deletions.len() / 2);

@@ -98,13 +98,13 @@ impl Projections {
         }
     }
 
-    /// The repeats that have changed a transition, as far as this node has received them.
+    /// The repeats that have changed a transition. Of those before the upgrade of the store, this node knows only the ones that it received.
     pub(super) fn repeats_of(&self, tenant: &TenantId, fact: &Fact) -> Result<Repeats, ReadError> {
         let Some(transition) = fact.transition().filter(|_| fact.first != fact.last) else {
             return Ok(Repeats::default());
         };
         let key = layout::repeats(tenant, &transition.artifact, &transition.id);
-        layout::read_meta(&*self.engine, &key, v6::decode_repeats)
+        Ok(layout::read_meta(&*self.engine, &key, v6::decode_repeats)?.join(fact.noted_repeats()))
     }
 }
 
@@ -154,6 +154,7 @@ impl<'a> Collector<'a> {
         let before = before.unwrap_or_else(|| projections.shared.durable() + 1);
         let oldest = projections.sequence_before(self.selection.since)?;
         let packs = KeyRange::prefix_to(&[], layout::log(before));
+        let mut looked_at = 0;
         for row in projections.engine.scan(Table::Log, packs, Direction::Backward) {
             let (key, pack) = row?;
             for (sequence, record) in packed_facts::facts_of(&key, &pack)?.into_iter().rev() {
@@ -167,8 +168,11 @@ impl<'a> Collector<'a> {
                 if self.is_full() || before - sequence >= FACTS_MAX {
                     return self.finish(sequence, false).await;
                 }
+                looked_at += 1;
+                if looked_at % YIELD_ROWS == 0 {
+                    tokio::task::yield_now().await;
+                }
             }
-            tokio::task::coop::consume_budget().await;
         }
         self.finish(0, true).await
     }
@@ -236,7 +240,7 @@ impl<'a> Collector<'a> {
     }
 
     fn offer(&mut self, sequence: u64, fact: Fact) -> Result<(), ReadError> {
-        if fact.is_remainder || !self.selection.matches_names(&fact) {
+        if (fact.is_remainder && !self.selection.includes_remainders) || !self.selection.matches_names(&fact) {
             return Ok(());
         }
         let repeats = self.projections.repeats_of(self.tenant, &fact)?;

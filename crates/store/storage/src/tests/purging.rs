@@ -37,9 +37,14 @@ impl Fixture {
 
     /// All facts, as another node would bring them.
     pub(super) async fn all(&self) -> Vec<StoredFact> {
-        let begin = Position { sequence: 0, ..self.projections.position() };
-        let page = self.facts(begin).await.unwrap();
-        page.facts.iter().map(|(_, fact)| v1::decode_fact(fact).unwrap()).collect()
+        let end = self.projections.position();
+        let (mut facts, mut sequence) = (Vec::new(), 0);
+        while sequence < end.sequence {
+            let page = self.facts(Position { sequence, ..end }).await.unwrap();
+            facts.extend(page.facts.iter().map(|(_, fact)| v1::decode_fact(fact).unwrap()));
+            sequence = page.up_to;
+        }
+        facts
     }
 }
 

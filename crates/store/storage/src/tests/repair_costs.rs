@@ -19,6 +19,10 @@ struct Counted {
 
 impl Counted {
     fn new() -> Self {
+        Self::named(7, Options::GROUP_WRITES_USUAL)
+    }
+
+    fn named(node: u64, group_writes_max: usize) -> Self {
         let reads = Arc::new(AtomicU64::new(0));
         let (of_reads, of_rows) = (Arc::clone(&reads), Arc::clone(&reads));
         let on_read = Box::new(move || {
@@ -28,7 +32,8 @@ impl Counted {
         let on_row = Box::new(move |_| {
             of_rows.fetch_add(1, Ordering::SeqCst);
         });
-        Self { store: Fixture::on(Arc::new(Hooked { on_read, on_row, ..Hooked::default() })), reads }
+        let engine = Arc::new(Hooked { on_read, on_row, ..Hooked::default() });
+        Self { store: Fixture::named(engine, node, |options| options.group_writes_max = group_writes_max), reads }
     }
 
     async fn cost<Output>(&self, work: impl Future<Output = Output>) -> (u64, Output) {
@@ -87,6 +92,100 @@ async fn the_steps_of_an_undo_do_not_search_the_same_histories_again() {
     }
 }
 
+/// A store that repairs, and a member that receives each repair.
+struct Pair([Counted; 2]);
+
+impl Pair {
+    /// Small groups make a small repair span many of them, as a large one does. They also put most facts out of the reach of one batch.
+    fn new() -> Self {
+        Self([7, 8].map(|node| Counted::named(node, 16)))
+    }
+
+    const fn origin(&self) -> &Fixture {
+        &self.0[0].store
+    }
+
+    /// Checks that a repair of so many writes takes only a few reads for each, at both members.
+    async fn repair_cheaply(&self, repair: Repair, selection: Selection, writes: usize) {
+        const READS_PER_WRITE_MAX: u64 = 25;
+        let [origin, member] = &self.0;
+        member.store.projections.absorb(origin.store.all().await).await.unwrap();
+        let (at_origin, step) = origin.cost(origin.store.repair(repair.clone(), selection)).await;
+        assert_eq!(step.changed, writes as u64);
+        let mut facts = origin.store.all().await;
+        facts.drain(..facts.len() - writes);
+        let (at_member, _) = member.cost(member.store.projections.absorb(facts)).await;
+        assert_eq!(origin.store.token("a-0").await, member.store.token("a-0").await);
+        let each = [at_origin, at_member].map(|reads| reads / step.changed);
+        assert!(each.iter().all(|reads| *reads <= READS_PER_WRITE_MAX), "{repair:?}: {each:?} reads for each write");
+    }
+
+    async fn undo_and_redo_cheaply(&self, selection: Selection, writes: usize) {
+        for repair in [Repair::Undo, Repair::Redo] {
+            self.repair_cheaply(repair, selection.clone(), writes).await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn an_undo_with_refs_on_many_artifacts_reads_each_history_once() {
+    const ARTIFACTS: usize = 260;
+    const WRITES: usize = 20 * ARTIFACTS;
+    let pair = Pair::new();
+    let post = |at| with_refs(draft(&format!("a-{}", at % ARTIFACTS), &format!("t-{at}"), "bad"), vec![pending("k")]);
+    import(pair.origin(), (0..WRITES).map(post)).await;
+    pair.repair_cheaply(Repair::Undo, by("ci"), WRITES).await;
+}
+
+#[tokio::test]
+async fn repairs_of_writes_that_each_have_their_own_attribute_do_not_search_for_earlier_values() {
+    const WRITES: usize = 250;
+    for repair in [Repair::Undo, erasure_of("hunter2")] {
+        let pair = Pair::new();
+        let post = |at| Draft {
+            attributes: [(format!("name{at}"), ().into())].into(),
+            ..titled(draft("a-0", &format!("t-{at}"), "bad"), "hunter2")
+        };
+        import(pair.origin(), (0..WRITES).map(post)).await;
+        pair.repair_cheaply(repair, by("ci"), WRITES).await;
+    }
+}
+
+#[tokio::test]
+async fn repairs_below_a_later_status_cost_the_same_in_either_order_of_places() {
+    const WRITES: usize = 400;
+    for (statuses, is_newest_first) in
+        [["good", "good"], ["good", "bad"]].into_iter().flat_map(|of| [(of, false), (of, true)])
+    {
+        let pair = Pair::new();
+        let post = |at: usize| {
+            let second = if is_newest_first { WRITES - at } else { at };
+            let occurred_at = Some(format!("2020-01-01T00:{:02}:{:02}Z", second / 60, second % 60));
+            Draft { occurred_at, ..titled(draft("a-0", &format!("t-{at}"), statuses[at % 2]), "hunter2") }
+        };
+        import(pair.origin(), (0..WRITES).map(post)).await;
+        pair.origin().accept_from("ann", draft("a-0", "by-ann", "good")).await;
+        pair.undo_and_redo_cheaply(by("ci"), WRITES).await;
+        pair.repair_cheaply(erasure_of("hunter2"), by("ci"), WRITES).await;
+    }
+}
+
+#[tokio::test]
+async fn repairs_of_many_deletions_of_one_artifact_do_not_fold_it_for_each() {
+    const LIVES: usize = 200;
+    let pair = Pair::new();
+    for at in 0..LIVES {
+        let refs = vec![pending("shared"), pending(&format!("k-{at}"))];
+        pair.origin().accept(with_refs(draft("a-0", &format!("t-{at}"), "bad"), refs)).await;
+        pair.origin().retire("a-0").await;
+    }
+    pair.origin().accept_from("ann", with_refs(draft("a-0", "by-ann", "good"), vec![pending("shared")])).await;
+    pair.undo_and_redo_cheaply(by("ci"), 2 * LIVES).await;
+    pair.undo_and_redo_cheaply(Selection { is_only_deletions: true, ..by("ci") }, LIVES).await;
+    let whole = pair.origin().projections.projection(&pair.origin().tenant, &artifact("a-0")).await.unwrap().unwrap();
+    assert_eq!(whole.refs.len(), 1);
+}
+
 #[tokio::test]
 async fn a_repeated_status_is_named_once_however_long_ago_it_began() {
     let store = Fixture::memory();
@@ -123,6 +222,7 @@ async fn reads_let_other_tasks_run_while_they_pass_undone_writes() {
         counted.longest_turn(projections.history(tenant, &id, None, 100)).await,
         counted.longest_turn(projections.visible_facts(tenant, &id, 100, |_| true)).await,
         counted.longest_turn(projections.projection_as_of(tenant, &id, as_of)).await,
+        counted.longest_turn(projections.writes(tenant, &by("ann"), (LogOrder::NewestFirst, None), 100)).await,
     ];
     assert!(turns.iter().all(|reads| (1..300).contains(reads)), "{turns:?}");
     counted.store.retire("a").await;

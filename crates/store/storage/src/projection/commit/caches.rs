@@ -1,9 +1,15 @@
-//! What the writer keeps in memory so that it seldom reads the engine: the heads of artifacts, and a filter of the keys of all facts.
+//! What the writer keeps in memory so that it seldom reads the engine: the heads of artifacts, the indexes of those that are being
+//! repaired, and a filter of the keys of all facts.
 //!
 //! Only the writer uses them, so they need no lock.
 
+use std::collections::BTreeMap;
+use std::time::Duration;
+
 use byteview::ByteView;
-use plimsoll_domain::projection::FactKey;
+use plimsoll_domain::projection::{FactKey, Mentions};
+use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_wire::record::v2::StoredHead;
 use quick_cache::Weighter;
 use quick_cache::unsync::{Cache, DefaultLifecycle};
 
@@ -34,6 +40,66 @@ impl Weighter<ByteView, ByteView> for HeadBytes {
 pub(crate) fn heads(bytes: u64, hasher: Hasher) -> Heads {
     let entries = usize::try_from(bytes / ENTRY_BYTES_USUAL).unwrap_or(usize::MAX);
     Cache::with(entries, bytes, HeadBytes, hasher, DefaultLifecycle::default())
+}
+
+/// The memory for [`KeptMentions`]: enough for a repair that goes back and forth among some 40,000 artifacts.
+const MENTIONS_BYTES_MAX: usize = 64 << 20;
+
+/// An index is dropped once no stored fact of its artifact has changed for this long, or at most twice as long.
+const MENTIONS_IDLE_MAX: Duration = Duration::from_secs(60);
+
+/// The indexes of the artifacts whose past has changed lately, by key of [`crate::projection::layout::head`].
+///
+/// They outlast their group, so that a repair or a replay builds each one once. A merge takes an index out, and puts it back if it succeeds.
+#[derive(Default)]
+pub(crate) struct KeptMentions {
+    indexes: BTreeMap<ByteView, Kept>,
+    bytes: usize,
+    trimmed_at: UnixNanos,
+}
+
+pub(crate) struct Kept {
+    pub(crate) mentions: Mentions,
+    needed_at: UnixNanos,
+}
+
+impl KeptMentions {
+    /// The index of an artifact, which may not be loaded. Ordinary posts keep it up to date, but do not keep it alive.
+    pub(crate) fn take(&mut self, head_key: &ByteView, changes_the_past: bool, now: UnixNanos) -> Kept {
+        let Some(kept) = self.indexes.remove(head_key) else {
+            return Kept { mentions: Mentions::default(), needed_at: now };
+        };
+        self.bytes -= kept.mentions.bytes();
+        if changes_the_past { Kept { needed_at: now, ..kept } } else { kept }
+    }
+
+    /// Keeps nothing for a history that fits its head, which is quick to read again.
+    pub(crate) fn keep(&mut self, head_key: &ByteView, kept: Kept, head: &StoredHead) {
+        if kept.mentions.is_loaded() && head.history.apart.is_some() {
+            self.bytes += kept.mentions.bytes();
+            self.indexes.insert(head_key.clone(), kept);
+        }
+    }
+
+    /// Drops the idle indexes now and then, and those that are cheapest to build again if memory is short.
+    ///
+    /// Dropping the least recently used would drop each one just before its turn, because a job tends to visit its artifacts in a circle.
+    pub(crate) fn trim(&mut self, now: UnixNanos) {
+        if self.bytes <= MENTIONS_BYTES_MAX && now.since(self.trimmed_at) <= MENTIONS_IDLE_MAX {
+            return;
+        }
+        let mut indexes = Vec::from_iter(std::mem::take(&mut self.indexes));
+        indexes.retain(|(_, kept)| now.since(kept.needed_at) <= MENTIONS_IDLE_MAX);
+        indexes.sort_by_key(|(_, kept)| std::cmp::Reverse(kept.mentions.facts_read()));
+        (self.bytes, self.trimmed_at) = (0, now);
+        // A quarter stays free, so that the next groups need not sort again. The first index stays even if it is too large by itself.
+        for (head_key, kept) in indexes {
+            if self.indexes.is_empty() || self.bytes + kept.mentions.bytes() <= MENTIONS_BYTES_MAX / 4 * 3 {
+                self.bytes += kept.mentions.bytes();
+                self.indexes.insert(head_key, kept);
+            }
+        }
+    }
 }
 
 /// The keys that are loaded in one step, which a write may have to wait for.

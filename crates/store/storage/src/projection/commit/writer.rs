@@ -30,8 +30,9 @@ use plimsoll_domain::coverage::{self, Mark};
 use plimsoll_domain::id::{ArtifactId, Author, NodeId, TenantId};
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::projection::{
-    Body, Expectation, Fact, FactHash, FactKey, Fingerprint, History as _, IdScope, Mentions, Merge, Projection,
-    Provenance, Purge, RefRows, Refusal, Signature, Submission, Token, Transition, Verdict, Winner, judge,
+    Body, Effect, Expectation, Fact, FactHash, FactKey, Fingerprint, History as _, IdScope, Merge, Projection,
+    Provenance, Purge, PurgeCheck, RefRows, Refusal, Repeats, Signature, Submission, Token, Transition, Verdict,
+    Winner, judge, purge_until,
 };
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 use plimsoll_wire::record::v1::{self, StoredFact, StoredIdentity, StoredRemoval, StoredUsage, StoredWatermark};
@@ -43,7 +44,7 @@ use crate::engine::{Batch, Engine, EngineError, Table, block_on};
 use crate::error::{Fence, ReadError, StoreFailure, WriteError};
 use crate::format::{self, Format};
 use crate::options::Options;
-use crate::projection::commit::caches::{self, Heads, KeyFilter};
+use crate::projection::commit::caches::{self, Heads, KeptMentions, KeyFilter};
 use crate::projection::commit::disk::Disk;
 use crate::projection::commit::queue::{Budget, GROUP_TIME_MAX, Queue, weight_of};
 use crate::projection::commit::request::{
@@ -64,10 +65,6 @@ const GROUPS_IN_FLIGHT_MAX: usize = 1;
 /// How long a reading of the free space is reused: it costs as much as deciding several transitions. A gigabyte a second fills less
 /// than the usual reserve in this time.
 const ROOM_VALID_NANOS: u64 = 50_000_000;
-
-/// The indexes of refs outlast their group, so that a replay by single posts builds each one once: for so many artifacts, and so long.
-const MENTIONS_MAX: usize = 256;
-const MENTIONS_TIME_MAX: Duration = Duration::from_secs(60);
 
 /// The filter of keys gets a sixteenth of the memory for heads: about 2 MiB with the defaults, enough for 9 million facts.
 const FILTER_SHARE: u64 = 16;
@@ -107,10 +104,7 @@ pub struct Writer {
     /// The facts of the tenants that are not in `usages`. It wraps, as a stored usage may be too high.
     other_facts: u64,
     heads: Heads,
-    /// Of the artifacts whose past has changed lately, by key of [`layout::head`]. A merge takes the entry out, and puts it back if it succeeds.
-    mentions: BTreeMap<ByteView, Mentions>,
-    /// When `mentions` was last empty.
-    mentions_since: UnixNanos,
+    mentions: KeptMentions,
     pub(crate) fingerprint: Fingerprint,
     /// The row [`layout::COMPACTION_NEEDED`].
     compactions_needed: u64,
@@ -187,8 +181,7 @@ impl Writer {
             usages: BTreeMap::new(),
             other_facts: fingerprint.count,
             heads: caches::heads(options.head_cache_bytes - filter_bytes, shared.hasher.clone()),
-            mentions: BTreeMap::new(),
-            mentions_since: UnixNanos::default(),
+            mentions: KeptMentions::default(),
             fingerprint,
             compactions_needed: shared.compactions.needed(),
             upgrade: (format == Format::CURRENT).then_some(upgrade),
@@ -378,11 +371,7 @@ impl Writer {
         self.room = self.measure_room();
         self.now = (self.options.wall_clock)();
         self.fence = self.shared.fence();
-        if !(1..=MENTIONS_MAX).contains(&self.mentions.len()) || self.now.since(self.mentions_since) > MENTIONS_TIME_MAX
-        {
-            self.mentions.clear();
-            self.mentions_since = self.now;
-        }
+        self.mentions.trim(self.now);
     }
 
     /// Decides the writes of a request in their order, and takes them out of it, until the group's budget is spent.
@@ -440,7 +429,7 @@ impl Writer {
                 budget.spend(usize::MAX);
             }
             Work::Upgrade => {
-                outcomes.extend(self.continue_upgrade().err().map(Err));
+                outcomes.extend(self.continue_upgrade(budget).err().map(Err));
                 budget.spend(usize::MAX);
             }
             Work::NeedCompaction => {
@@ -486,6 +475,8 @@ impl Writer {
             committed = committed.and(self.disk.commit(batch));
         }
         self.shared.fingerprints.apply(fact_changes);
+        // After the commit, so that whoever sees it also finds the row which says how far the upgrade has come.
+        self.shared.is_upgraded.store(self.upgrade.is_some(), Ordering::SeqCst);
         self.shared.compactions.set_needed(self.compactions_needed);
         // After the commit: a purge that begins later than this sees the heads itself.
         let until = self.shared.purged_until();
@@ -561,7 +552,7 @@ impl Writer {
         if !head.projection.is_visible() {
             let has_version =
                 matches!(expectation, Expectation::OneOf(tokens) if tokens.iter().any(|one| Some(*one) == token));
-            if !(holds || has_version) || !self.has_undone_status(tenant, artifact, &head)? {
+            if !(holds || has_version) || !self.has_undone_transition(tenant, artifact, &head)? {
                 return Err(WriteError::NotProjected);
             }
         } else if !holds {
@@ -579,8 +570,8 @@ impl Writer {
         self.admit(tenant, &fact, older, head, RefRows::default())
     }
 
-    /// Whether an artifact without a status has undone ones that no deletion hides. They are purged only if it can be deleted.
-    fn has_undone_status(
+    /// Whether an artifact without a status has undone transitions that no deletion hides. They are purged only if it can be deleted.
+    fn has_undone_transition(
         &self,
         tenant: &TenantId,
         artifact: &ArtifactId,
@@ -589,7 +580,8 @@ impl Writer {
         if head.projection.has_undo_marks {
             let history = self.staging.history_of(tenant, artifact, &head.history, &self.shared.writing);
             for fact in history.between(head.projection.floor(), None) {
-                if fact?.posted_status().is_some() {
+                let fact = fact?;
+                if fact.transition().is_some() && fact.is_undone() && !fact.is_remainder {
                     return Ok(true);
                 }
             }
@@ -658,13 +650,27 @@ impl Writer {
         let known = known.filter(|known| known.fact.first == target.first && !known.fact.is_remainder);
         let known = known.ok_or(WriteError::NotProjected)?;
         let (head, rows) = self.state_for(tenant, &known.fact, None)?;
-        if !order.stamps(order.repair.effect_on(&known.fact, order.started_at)) {
+        let effect = order.repair.effect_on(&known.fact, order.started_at);
+        if !order.stamps(effect) || (effect == Effect::Unchanged && self.rules_out_purge(&known.fact, &head)) {
             return Ok(Accepted::unchanged(&head.projection, &known.fact));
         }
         self.check_room()?;
         let signature = Signature { stamp: self.stamp(), author: order.author.clone() };
         let amended = order.repair.apply(&known.fact, signature);
         self.admit(tenant, &amended, Some(known), head, rows)
+    }
+
+    /// Whether a fact is a status that has brought its artifact back before an old deletion was due, and was never undone. With a needless
+    /// mark of a redo, nobody could tell any more that the history before that deletion is whole.
+    fn rules_out_purge(&self, fact: &Fact, head: &StoredHead) -> bool {
+        let retention = self.options.retention;
+        let cutoff = purge_until(self.now, retention);
+        head.projection.tombstone.filter(|_| !head.projection.hides(fact.place())).is_some_and(|deletion| {
+            let mut check = PurgeCheck::new(&head.projection, deletion, cutoff, retention);
+            let is_due = check.may_be_purged();
+            check.offer(fact);
+            is_due && !check.may_be_purged() && fact.amendments.undo_mark().is_none()
+        })
     }
 
     // Facts of peers. Another node has accepted them, so only the clock or a full disk can refuse one, and its origin then offers it
@@ -857,11 +863,14 @@ impl Writer {
         fact: &Fact,
         until: UnixNanos,
     ) -> Result<(), ReadError> {
-        let remainder = (head.projection.purge_of(fact, until) == Purge::Reduce).then(|| fact.reduced());
-        self.replace(tenant, head, fact, remainder.as_ref())?;
-        self.staging.remove_local_rows(tenant, fact);
-        self.need_compaction();
-        self.shared.purged_transitions.fetch_add(1, Ordering::Relaxed);
+        if !fact.is_remainder {
+            let remainder = (head.projection.purge_of(fact, until) == Purge::Reduce).then(|| fact.reduced());
+            self.replace(tenant, head, fact, remainder.as_ref())?;
+            self.staging.remove_local_rows(tenant, fact);
+            self.need_compaction();
+            self.shared.purged_transitions.fetch_add(1, Ordering::Relaxed);
+        }
+        self.shared.purge_progress.fetch_add(1, Ordering::Relaxed);
         Ok(())
     }
 
@@ -878,7 +887,6 @@ impl Writer {
         let upgrade = StoredUpgrade { next_head: (self.fingerprint.count > 0).then(Vec::new), corrected: None };
         self.staging.put(Table::Meta, layout::FORMAT.to_vec(), v1::encode_number(format::CURRENT));
         self.keep_upgrade(upgrade);
-        self.shared.is_upgraded.store(true, Ordering::SeqCst);
         Format::CURRENT.announce();
     }
 
@@ -887,8 +895,8 @@ impl Writer {
         self.upgrade = Some(upgrade);
     }
 
-    /// Upgrades the next artifacts. Skips those that are damaged.
-    fn continue_upgrade(&mut self) -> Result<(), WriteError> {
+    /// Upgrades the next artifacts, until the budget is spent: each may have a long history. Skips those that are damaged.
+    fn continue_upgrade(&mut self, budget: &mut Budget) -> Result<(), WriteError> {
         self.check_room()?;
         if self.upgrade.is_none() && self.shared.may_upgrade() {
             self.raise_format();
@@ -900,7 +908,7 @@ impl Writer {
         let mut keys = keys.into_iter().peekable();
         let mut outcome = Ok(());
         for _ in 0..UPGRADED_HEADS_MAX {
-            let Some(key) = keys.peek() else { break };
+            let Some(key) = keys.peek().filter(|_| !budget.is_spent()) else { break };
             let names = layout::names_of_head(key);
             match names.map_or(Ok(false), |(tenant, artifact)| self.upgrade_artifact(&tenant, &artifact)) {
                 Ok(false) => {}
@@ -915,6 +923,7 @@ impl Writer {
                 Err(error) => tracing::error!(key = %key.escape_ascii(), %error, "cannot upgrade an artifact"),
             }
             keys.next();
+            budget.spend(1);
         }
         let next_head = keys.next();
         if next_head.is_none() {
@@ -985,10 +994,11 @@ impl Writer {
     ) -> Result<Accepted, WriteError> {
         let artifact = fact.artifact();
         let head_key = layout::shared_head(tenant, artifact);
-        let mut mentions = self.mentions.remove(&head_key).unwrap_or_default();
+        let mut kept = self.mentions.take(&head_key, known.is_some(), self.now);
         let history = self.staging.history_of(tenant, artifact, &head.history, &self.shared.writing);
         let stored = known.as_ref().map(|known| &known.fact);
-        let merged = head.projection.merge((&mut rows, &mut mentions, &mut head.gap), stored, fact, &history)?;
+        let mut merged =
+            head.projection.merge((&mut rows, &mut kept.mentions, &mut head.gap), stored, fact, &history)?;
         head.purged_up_to = None;
         if self.upgrade.is_none() {
             head.projection.forget_run();
@@ -996,8 +1006,11 @@ impl Writer {
         }
         let unchanged = Accepted::unchanged(&head.projection, &merged.fact);
         if merged.merge == Merge::Duplicate {
-            self.keep_mentions(&head_key, mentions, &head);
+            self.mentions.keep(&head_key, kept, &head);
             return Ok(unchanged);
+        }
+        if let Some(stored) = stored.filter(|_| self.upgrade.is_some() && !merged.conflict) {
+            merged.fact.note_repeats(Repeats::between(stored, fact));
         }
         let usage = self.usage(tenant)?;
         let uncounted = self.uncounted_row(tenant, stored, Some(&merged.fact))?;
@@ -1007,7 +1020,7 @@ impl Writer {
         self.staging.put_refs(tenant, artifact, &mut head.refs, &rows)?;
         // From here on nothing fails.
         self.count_conflicts((tenant, artifact), merged.disputes.len(), usize::from(merged.conflict));
-        self.keep_mentions(&head_key, mentions, &head);
+        self.mentions.keep(&head_key, kept, &head);
         self.staging.keep_local_rows(local_rows.into_iter().flatten().chain(uncounted));
         if let Some(replaced) = removal.as_ref().map(|removal| &removal.known.fact) {
             if replaced.id_scope != merged.fact.id_scope {
@@ -1090,13 +1103,6 @@ impl Writer {
         let [removed, added] = [removed, added].map(|fact| fact.map(|fact| StoredUsage::of(tenant, fact)));
         let usage = self.uncounted(tenant)?.and(added.unwrap_or_default()).without(removed.unwrap_or_default());
         Ok(Some((layout::uncounted(tenant), v1::encode_usage(usage))))
-    }
-
-    /// A history that fits its head is quick to read again.
-    fn keep_mentions(&mut self, head_key: &ByteView, mentions: Mentions, head: &StoredHead) {
-        if mentions.is_loaded() && head.history.apart.is_some() {
-            self.mentions.insert(head_key.clone(), mentions);
-        }
     }
 
     /// Counts conflicts of rule 3 and of rule 6, and says where they are.
