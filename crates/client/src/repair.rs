@@ -53,6 +53,8 @@ pub struct Repair {
     pub remainders_omitted: u64,
     /// How many of all remainders mean that the repair is incomplete. A status that another write has repeated does not.
     pub unfinished: u64,
+    /// The artifacts that a step of an undo has left without a status. They look deleted, but are purged only if you delete them.
+    pub left_without_status: BTreeSet<String>,
     /// The time of the node's latest write at the first step. To change only the writes that a dry run has counted, select this time as `until`.
     pub started_at: String,
     /// Whether the node had all writes of all members. If not, repeat the request once it has them.
@@ -73,6 +75,7 @@ impl Repair {
     fn add(&mut self, step: RepairStep) {
         self.changed += step.changed;
         self.unchanged += step.unchanged;
+        self.left_without_status.extend(step.left_without_status);
         for example in step.examples {
             let is_new = self.examples.iter().all(|known| known.artifact_id != example.artifact_id);
             if is_new && self.examples.len() < EXAMPLES_MAX {
@@ -176,7 +179,7 @@ impl Client {
             let after = step.next.take();
             if matches!(request, RepairRequest::Erase(_)) {
                 // Each step names the places of its own writes.
-                step.remainders.retain(|left| places.insert((left.artifact_id.clone(), left.reason.clone())));
+                step.remainders.retain(|left| places.insert((left.artifact_id.clone(), left.detail.clone())));
             }
             sum.add(step);
             on_step(&sum);

@@ -93,7 +93,7 @@ Examples:
   $ plimsoll artifacts delete spec-login-flow --if-match \"$VERSION\"
   $ plimsoll artifacts delete spec-login-flow --ack regions=2")]
     Delete {
-        /// The artifacts. The command stops at the first failure.
+        /// The artifacts. The command stops at the first failure, but continues after an artifact that is deleted already.
         #[arg(value_name = "ARTIFACT_ID", required = true)]
         artifact_ids: Vec<String>,
         /// Delete the artifact only if it still has this version on the node. This makes a retry safe.

@@ -24,7 +24,8 @@ pub(crate) async fn explain(client: &Client, artifact_id: &str, printer: &mut Pr
                     print_without_status(&retirement, "unknown: its transitions are purged", printer)
                 }
                 Ok(Some(State::Undone(retirement))) => {
-                    let reason = format!("none: its statuses were undone. {}", redo_advice(artifact_id));
+                    let advice = redo_advice(client, artifact_id).await.unwrap_or_default();
+                    let reason = format!("none: its statuses were undone. {advice}");
                     print_without_status(&retirement, &reason, printer)
                 }
                 Err(error) if error.is_transient() => Err(asked()(error)),

@@ -44,7 +44,7 @@ pub(crate) fn export(arguments: &ExportArguments, printer: &mut Printer) -> Resu
         lines.extend(files.iter().map(listed));
         if !retired.is_empty() {
             lines.push(
-                "An import deletes nothing. These files name the deleted artifacts, for `plimsoll artifacts delete`:"
+                "An import deletes nothing. If the destination already has artifacts that are listed here, delete them there:"
                     .to_owned(),
             );
             lines.extend(retired.iter().map(listed));

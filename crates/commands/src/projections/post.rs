@@ -9,10 +9,10 @@ use plimsoll_client::{Client, Outcome, PostOptions, Posted, Precondition};
 use serde_json::json;
 
 use super::arguments::PostArguments;
-use super::retired::command_for;
+use super::retired::{self, command_for, redo_command};
 use crate::failure::Failure;
 use crate::input::open;
-use crate::printer::{Printer, shell_option};
+use crate::printer::{Printer, shell_word};
 
 /// A node takes no more.
 const BODY_BYTES_MAX: u64 = 1024 * 1024;
@@ -61,17 +61,15 @@ pub(super) fn remark_undone(accepted: &Accepted, printer: &mut Printer) -> Resul
     printer.flush()?;
     let command = redo_command(&accepted.artifact_id, &accepted.transition_id);
     printer.remark(format!(
-        "This transition was undone, and a repeat does not change that. To bring it back, run: {command}"
+        "This transition was undone, and a repeat does not change that. After a purge, post it with a new id. Otherwise, run: {command}"
     ));
     Ok(())
 }
 
-pub(super) fn redo_command(artifact_id: &str, transition_id: &str) -> String {
-    format!(
-        "plimsoll artifacts redo {} {}",
-        shell_option("artifact", artifact_id),
-        shell_option("transition", transition_id)
-    )
+pub(super) fn command_to_retire(ids: &[&String]) -> String {
+    let end_of_options = if ids.iter().any(|id| id.starts_with('-')) { "-- " } else { "" };
+    let words: Vec<String> = ids.iter().map(|id| shell_word(id)).collect();
+    format!("plimsoll artifacts delete {end_of_options}{}", words.join(" "))
 }
 
 /// Whether a node has refused to open a ref without a status, because it or another member is not upgraded yet.
@@ -99,14 +97,29 @@ pub(crate) async fn delete(
     if if_match.is_some() && artifact_ids.len() > 1 {
         return Err(Failure::Config { detail: "--if-match needs a single artifact".to_owned() });
     }
+    let mut deleted_before = None;
     for artifact_id in artifact_ids {
-        client.delete(artifact_id, if_match).await.map_err(|error| {
-            let hint = (error.outcome() == Outcome::Applied).then(|| UNCONFIRMED_RETIREMENT.into());
-            Failure::Request { tried: format!("delete {artifact_id:?}"), error: Box::new(error), hint }
-        })?;
-        printer.answer(&json!({"artifact_id": artifact_id, "retired": true}), || format!("deleted {artifact_id}"))?;
+        let tried = format!("delete {artifact_id:?}");
+        match client.delete(artifact_id, if_match).await {
+            Ok(()) => {
+                printer.answer(&json!({"artifact_id": artifact_id, "retired": true}), || {
+                    format!("deleted {artifact_id}")
+                })?;
+            }
+            // So a repeated command continues where it was interrupted.
+            Err(error)
+                if error.kind() == Some(Kind::NotProjected) && retired::is_deleted(client, artifact_id).await =>
+            {
+                let hint = Some("It is deleted already. Any other artifacts were deleted now.".into());
+                deleted_before.get_or_insert_with(|| Failure::Request { tried, error: Box::new(error), hint });
+            }
+            Err(error) => {
+                let hint = (error.outcome() == Outcome::Applied).then(|| UNCONFIRMED_RETIREMENT.into());
+                return Err(Failure::Request { tried, error: Box::new(error), hint });
+            }
+        }
     }
-    Ok(())
+    deleted_before.map_or(Ok(()), Err)
 }
 
 #[cfg(test)]

@@ -35,6 +35,9 @@ impl State {
     /// `None` if the artifact is not deleted.
     pub(super) async fn read(client: &Client, artifact_id: &str) -> Result<Option<Self>, Error> {
         let Some(retirement) = applying_deletion(client, artifact_id).await? else { return Ok(None) };
+        if retirement.purged {
+            return Ok(Some(Self::Purged(retirement)));
+        }
         let mut deletions = deletions_before(client, &retirement).await?;
         let mut earlier = Vec::new();
         loop {
@@ -42,7 +45,14 @@ impl State {
             let just_before = deleted_at.unwrap_or_default().before(Duration::from_nanos(1));
             match client.projection_as_of(artifact_id, &just_before.to_text()).await {
                 Ok(last) => return Ok(Some(Self::Known(Box::new(Life { last, retirement, earlier })))),
-                Err(error) if error.kind() == Some(Kind::PastUnknown) => return Ok(Some(Self::Purged(retirement))),
+                Err(error) if error.kind() == Some(Kind::PastUnknown) => {
+                    // If only an earlier life is purged, the statuses since then are undone.
+                    return Ok(Some(if earlier.is_empty() {
+                        Self::Purged(retirement)
+                    } else {
+                        Self::Undone(retirement)
+                    }));
+                }
                 Err(error) if error.kind() != Some(Kind::NotProjected) => return Err(error),
                 Err(_) => match deletions.pop() {
                     Some(deletion) => earlier.push(deletion),
@@ -51,6 +61,10 @@ impl State {
             }
         }
     }
+}
+
+pub(super) async fn is_deleted(client: &Client, artifact_id: &str) -> bool {
+    applying_deletion(client, artifact_id).await.is_ok_and(|deletion| deletion.is_some())
 }
 
 async fn applying_deletion(client: &Client, artifact_id: &str) -> Result<Option<Retirement>, Error> {
@@ -91,29 +105,36 @@ pub(super) async fn failure(client: &Client, artifact_id: &str, tried: String, e
 
 async fn why_absent(client: &Client, artifact_id: &str) -> Option<String> {
     let deletion = applying_deletion(client, artifact_id).await.ok().flatten().as_ref().map(when_and_who);
-    match (deletion, is_undone(client, artifact_id).await) {
-        (Some(deletion), true) => Some(format!(
+    let Some(deletion) = deletion else {
+        return redo_advice(client, artifact_id).await.map(|advice| format!("Its statuses were undone. {advice}"));
+    };
+    Some(if latest_undone(client, artifact_id, HistoryQuery::default()).await.is_some() {
+        format!(
             "It was deleted {deletion}, and its later statuses were undone. See: plimsoll artifacts log {}",
             shell_option("artifact", artifact_id)
-        )),
-        (Some(deletion), false) => {
-            Some(format!("It was deleted {deletion}. See: {}", command_for("artifacts explain", artifact_id)))
-        }
-        (None, true) => Some(format!("Its statuses were undone. {}", redo_advice(artifact_id))),
-        (None, false) => None,
-    }
+        )
+    } else {
+        format!("It was deleted {deletion}. See: {}", command_for("artifacts explain", artifact_id))
+    })
 }
 
-/// Whether an artifact that looks deleted has undone transitions.
-async fn is_undone(client: &Client, artifact_id: &str) -> bool {
-    let page = client
-        .history(artifact_id, &HistoryQuery { undone: true, ..HistoryQuery::default() }, &PageQuery::default())
-        .await;
-    page.is_ok_and(|page| page.items.iter().any(|entry| entry.amendments.undone.is_some()))
+/// The id of the latest undone status after the artifact's deletion, or with `retired` before it.
+async fn latest_undone(client: &Client, artifact_id: &str, query: HistoryQuery) -> Option<String> {
+    let query = HistoryQuery { undone: true, ..query };
+    let page = client.history(artifact_id, &query, &PageQuery { limit: Some(PAGE_ITEMS), page: None }).await.ok()?;
+    let undone = page.items.into_iter().find(|entry| entry.amendments.undone.is_some() && !entry.callback)?;
+    Some(undone.transition_id)
 }
 
-pub(super) fn redo_advice(artifact_id: &str) -> String {
-    format!("To bring them back, run: plimsoll artifacts redo {}", shell_option("artifact", artifact_id))
+/// How to bring back an artifact whose statuses are all undone. A redo of the whole artifact would also redo its deletions.
+pub(super) async fn redo_advice(client: &Client, artifact_id: &str) -> Option<String> {
+    let command = if let Some(id) = latest_undone(client, artifact_id, HistoryQuery::default()).await {
+        redo_command(artifact_id, &id)
+    } else {
+        let id = latest_undone(client, artifact_id, HistoryQuery { retired: true, ..HistoryQuery::default() }).await?;
+        format!("{} && {}", redo_command(artifact_id, &id), command_for("artifacts undelete", artifact_id))
+    };
+    Some(format!("To bring back the latest one, run: {command}"))
 }
 
 /// `at 2026-12-24T18:30:00Z by ci`.
@@ -125,4 +146,12 @@ pub(super) fn when_and_who(retirement: &Retirement) -> String {
 /// A command about an artifact, to copy into a shell.
 pub(super) fn command_for(command: &str, artifact_id: &str) -> String {
     format!("plimsoll {command} {}", shell_argument(artifact_id))
+}
+
+pub(super) fn redo_command(artifact_id: &str, transition_id: &str) -> String {
+    format!(
+        "plimsoll artifacts redo {} {}",
+        shell_option("artifact", artifact_id),
+        shell_option("transition", transition_id)
+    )
 }

@@ -5,9 +5,10 @@
 use std::collections::BTreeSet;
 
 use futures_util::{StreamExt as _, stream};
-use plimsoll_client::wire::http::v1::{Retirement, UndeleteOutcome, UndeleteRequest, Undeleted};
+use plimsoll_client::wire::http::v1::{Retirement, UndeleteOutcome, UndeleteRequest, Undeleted, UndoRequest};
 use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{Client, UnixNanos};
+use plimsoll_node::platform::system_time;
 use serde_json::{Value, json};
 
 use super::arguments::UndeleteArguments;
@@ -27,6 +28,7 @@ pub(crate) async fn undelete(
     arguments: &UndeleteArguments,
     printer: &mut Printer,
 ) -> Result<(), Failure> {
+    let is_current = catch_up(client).await?;
     let targets = match arguments.since {
         Some(since) => retired_since(client, since, arguments.author.as_deref()).await?,
         None => arguments.artifact_ids.iter().cloned().collect(),
@@ -78,7 +80,21 @@ pub(crate) async fn undelete(
         return Err(Failure::Lines(exit));
     }
     let freshness = if may_miss_deletions { client.freshness().await.unwrap_or_default() } else { None };
-    staleness::fail_if_stale(freshness, "deletions may have been missed", printer)
+    staleness::fail_if_stale(freshness, "deletions may have been missed", printer)?;
+    if may_miss_deletions && !is_current {
+        let detail = "deletions may have been missed, because the node cannot reach all members".to_owned();
+        return Err(Failure::Passing { detail });
+    }
+    Ok(())
+}
+
+/// Lets the node fetch the writes of the other members, as it does before each undo. Returns whether it has them all.
+async fn catch_up(client: &Client) -> Result<bool, Failure> {
+    let mut nothing = UndoRequest::default();
+    nothing.selection.since = Some(system_time().to_text());
+    nothing.selection.deletions = true;
+    nothing.dry_run = true;
+    Ok(client.undo(&nothing).await.map_err(Failure::request("look for deletions"))?.current)
 }
 
 async fn retired_since(client: &Client, since: UnixNanos, author: Option<&str>) -> Result<BTreeSet<String>, Failure> {
@@ -104,7 +120,7 @@ async fn restore(client: &Client, artifact_id: &str, arguments: &UndeleteArgumen
         (UndeleteOutcome::Restored, _) => Outcome::Restored(answer),
         (UndeleteOutcome::NotRetired, Some(retirement)) if !retirement.purged => Outcome::CameBack(retirement),
         (UndeleteOutcome::NotRetired, _) => Outcome::NotRetired,
-        (UndeleteOutcome::Undone, _) => Outcome::Undone,
+        (UndeleteOutcome::Undone, _) => Outcome::Undone(redo_advice(client, artifact_id).await.unwrap_or_default()),
         (UndeleteOutcome::Purged, Some(retirement)) => Outcome::Purged(retirement),
         (UndeleteOutcome::NotSelected, Some(retirement)) => Outcome::NotSelected(retirement),
         _ => {
@@ -127,8 +143,8 @@ enum Outcome {
     NotRetired,
     /// Another post has brought it back, without the values that this retirement hides.
     CameBack(Retirement),
-    /// All its statuses are undone, so undoing its deletion, if it has one, would not bring it back.
-    Undone,
+    /// All its statuses are undone, so undoing its deletion, if it has one, would not bring it back. It has the advice for that.
+    Undone(String),
     Unknown,
     Purged(Retirement),
     /// This deletion hides it too, and `--since` or `--author` leaves it out.
@@ -150,7 +166,7 @@ impl Outcome {
     fn exit(&self) -> Exit {
         match self {
             Self::Restored(_) | Self::WouldRestore(_) | Self::NotRetired | Self::CameBack(_) => Exit::Done,
-            Self::Unknown | Self::Undone | Self::Purged(_) => Exit::Refused,
+            Self::Unknown | Self::Undone(_) | Self::Purged(_) => Exit::Refused,
             Self::NotSelected(_) => Exit::Conflict,
             Self::Rejected(failure) => failure.exit(),
         }
@@ -166,7 +182,7 @@ impl Outcome {
             Self::CameBack(retirement) => {
                 ("not_retired", json!({"retirement": retirement, "command": undo_command(retirement)}))
             }
-            Self::Undone => ("undone", json!({"detail": self.text(artifact_id)})),
+            Self::Undone(_) => ("undone", json!({"detail": self.text(artifact_id)})),
             Self::Unknown => ("unknown", json!({})),
             Self::Purged(retirement) => ("purged", json!({"retirement": retirement})),
             Self::NotSelected(retirement) => ("retired_again", json!({"retirement": retirement})),
@@ -193,10 +209,10 @@ impl Outcome {
                 when_and_who(retirement),
                 undo_command(retirement)
             ),
-            Self::Undone => cannot(&format!("its statuses were undone. {}", redo_advice(artifact_id))),
+            Self::Undone(advice) => cannot(&format!("its statuses were undone. {advice}")),
             Self::Unknown => cannot("this node has no such artifact, deleted or not"),
             Self::Purged(retirement) => cannot(&format!(
-                "it was deleted {}, and its transitions are purged, so its last state is unknown. Post it again with new ids and without times, or use a backup",
+                "it was deleted {}, and its transitions are purged, so its last state is unknown. Give it a status again with `plimsoll set`, or take it from a backup",
                 when_and_who(retirement)
             )),
             Self::NotSelected(retirement) => cannot(&format!(

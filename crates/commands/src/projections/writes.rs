@@ -1,5 +1,6 @@
 //! `plimsoll artifacts log`, `undo`, `redo` and `erase`: the commands that select writes.
 
+mod copies;
 mod log;
 mod repair;
 mod report;

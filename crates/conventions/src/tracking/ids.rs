@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use plimsoll_domain::command_ids::{MOVED_REF_PREFIX, TRACK_PREFIX};
+use plimsoll_domain::command_ids::{MOVED_REF_PREFIX, MOVED_STATUS_PREFIX, TRACK_PREFIX};
 use plimsoll_domain::projection::{RefKey, RefMark, Resolution};
 use plimsoll_domain::timestamp::UnixNanos;
 use serde_json::{Value, json};
@@ -14,9 +14,6 @@ use super::stored::StatusTransition;
 
 /// Enough for a reader of a history to find the commit.
 const COMMIT_DIGITS: usize = 12;
-
-/// The copy of a status that was set by hand must count as another writer's, so it has none of the prefixes of `command_ids`.
-pub(super) const MOVED_STATUS_PREFIX: &str = "moved-status-";
 
 /// 128 bits.
 const DIGEST_DIGITS: usize = 32;

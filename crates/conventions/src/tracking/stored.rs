@@ -7,7 +7,6 @@ use plimsoll_domain::projection::{Field, REMOVED, RefKey, RefMark, Resolution};
 use plimsoll_domain::timestamp::UnixNanos;
 use serde_json::Value;
 
-use super::ids::MOVED_STATUS_PREFIX;
 use super::timeline::UNKNOWN;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -142,7 +141,7 @@ impl Stored {
     pub fn own(&self) -> History {
         let mut own = self.visible.clone();
         own.statuses.retain(|transition| {
-            command_ids::is_of_track(&transition.id) || transition.id.starts_with(MOVED_STATUS_PREFIX)
+            command_ids::is_of_track(&transition.id) || transition.id.starts_with(command_ids::MOVED_STATUS_PREFIX)
         });
         own.metadata.retain(|transition| {
             command_ids::is_of_track(&transition.id) || command_ids::is_of_moved_ref(&transition.id)

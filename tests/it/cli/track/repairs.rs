@@ -65,3 +65,34 @@ fn an_erased_title_stays_away_even_if_its_transition_is_hidden_or_undone() {
         assert!(command("get a").json()["title"].is_null(), "{removal}");
     }
 }
+
+#[test]
+fn undo_and_erase_name_the_copies_that_a_move_has_made() {
+    let project = Project::new();
+    let command = |line: &str| run(&project.node.url, &Vec::from_iter(line.split(' ')));
+    project.commit(&[("a.md", "draft")]);
+    project.track_all(&["*.md"]);
+    let set = command("set a rejected --attribute owner=bot --pull-request https://github.com/acme/web/pull/7").json();
+    let id = set["transition_id"].as_str().unwrap();
+    assert_eq!(command("set unrelated rejected").code, 0);
+    project.git(&["mv", "a.md", "b.md"]);
+    project.commit(&[]);
+    project.track(&["*.md"]);
+    assert_eq!(command("get b").json()["attributes"]["owner"], "bot");
+    assert_eq!([0; 2], [(); 2].map(|()| command("artifacts undo --artifact unrelated --yes").code));
+    let copies = |line: &str| {
+        let done = command(&format!("artifacts {line} --transition {id} --yes"));
+        let remainders = done.lines()[0]["remainders"].as_array().unwrap().clone();
+        assert!(remainders.iter().all(|one| one["reason"] == "copied" && one["artifact_id"] == "b"), "{done:?}");
+        assert_eq!(done.code, if remainders.is_empty() { 0 } else { 5 });
+        Vec::from_iter(remainders.iter().map(|one| one["transition_id"].as_str().unwrap().to_owned()))
+    };
+    let of_all_values = copies("undo");
+    assert_eq!((of_all_values.len(), copies("erase --field attribute:owner").len()), (3, 1));
+    for copy in of_all_values {
+        repair(&project, &format!("undo --transition {copy}"));
+    }
+    assert_eq!(copies("undo"), [""; 0]);
+    let moved = command("get b").json();
+    assert_eq!((&moved["status"], &moved["produced_refs"]), (&json!("draft"), &json!([])));
+}

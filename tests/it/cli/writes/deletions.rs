@@ -65,6 +65,10 @@ fn undelete_and_explain_say_that_the_statuses_are_undone_and_not_that_they_are_p
     for command in ["undelete", "explain"] {
         let text = store.in_words(&format!("artifacts {command} spec")).answers;
         assert!(text.contains("its statuses were undone") && !text.contains("purged"), "{text}");
+        assert_has(
+            &text,
+            "plimsoll artifacts redo --artifact spec --transition t-1 && plimsoll artifacts undelete spec",
+        );
     }
     store.post("ann", "spec", "late", json!({"status": "draft", "occurred_at": "2024-01-01T00:00:00Z"}));
     assert_eq!(store.run("artifacts undelete spec").json()["status"], "draft");
@@ -91,6 +95,7 @@ fn an_undo_during_a_partition_leaves_the_deletions_of_the_other_side() {
     dev.order("cut ap");
     must(ap, "set posted-again withdrawn");
     must(ap, "artifacts delete posted-again undone-before");
+    assert_eq!(dev.run(eu, &["artifacts", "undelete", "undone-before"]).code, 3, "it may have missed a deletion");
     must(eu, &undo);
     assert_eq!(dev.order("heal")["equal"], true);
     must(eu, &undo);

@@ -42,9 +42,12 @@ fn an_undone_status_is_purged_and_its_retry_stays_undone() {
     for artifact in ["build", "only-undone"] {
         store.post("ci", artifact, artifact, status("failed: hunter2"));
     }
-    assert_eq!(store.run("artifacts undo --author ci --yes").code, 0);
-    assert_eq!(store.run("artifacts delete build only-undone").code, 0);
-    assert_eq!(store.run("artifacts delete only-undone").code, 5);
+    let advice = store.in_words("artifacts undo --author ci --yes").remarks;
+    assert_has(&advice, "1 artifact without a status");
+    assert_has(&advice, "\n  plimsoll artifacts delete only-undone\n");
+    assert_eq!(store.run("artifacts delete only-undone").code, 0);
+    let repeated = store.in_words("artifacts delete only-undone build");
+    assert_eq!((repeated.code, &*repeated.answers), (5, "deleted build\n"));
     wait_for_purge(&store);
     assert_has(&store.post("ci", "build", "build", status("failed: hunter2")).answers, "repeated");
     assert!(!store.in_words("artifacts log").answers.contains("hunter2"));

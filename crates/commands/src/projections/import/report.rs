@@ -172,7 +172,8 @@ impl Report {
     pub(super) fn conclude(&self, printer: &mut Printer) {
         if self.noted > SHOWN_MAX {
             let hidden = self.noted - SHOWN_MAX;
-            printer.remark(format!("{hidden} more rejected lines are not shown; --refused FILE saves all of them."));
+            printer
+                .remark(format!("{hidden} more rejected lines are not shown. The file of --refused gets all of them."));
         }
     }
 

@@ -16,7 +16,8 @@ use super::arguments::TrackArguments;
 use crate::failure::Failure;
 use crate::printer::table::to_the_second;
 use crate::printer::{Format, Lines, Printer, counted, shell_word};
-use crate::projections::post::redo_command;
+use crate::projections::post::command_to_retire;
+use crate::projections::retired::redo_command;
 
 /// An undo of a whole run must not bury the result of the next one.
 const NAMED_UNDONE_MAX: usize = 10;
@@ -353,12 +354,6 @@ impl<'a> Report<'a> {
             )
         })
     }
-}
-
-fn command_to_retire(ids: &[&String]) -> String {
-    let end_of_options = if ids.iter().any(|id| id.starts_with('-')) { "-- " } else { "" };
-    let words: Vec<String> = ids.iter().map(|id| shell_word(id)).collect();
-    format!("plimsoll artifacts delete {end_of_options}{}", words.join(" "))
 }
 
 impl Progress {

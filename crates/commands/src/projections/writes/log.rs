@@ -1,10 +1,11 @@
 //! `plimsoll artifacts log`.
 
+use std::collections::BTreeSet;
 use std::num::NonZeroU32;
 use std::time::Duration;
 
 use clap::Args;
-use plimsoll_client::wire::http::v1::{LoggedWrite, WriteSelection};
+use plimsoll_client::wire::http::v1::{LoggedWrite, RefName, WriteSelection};
 use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{Client, Error, FeedStatus, WriteOrder};
 use serde::Serialize;
@@ -169,10 +170,12 @@ fn values(write: &LoggedWrite) -> String {
     parts.extend(write.title.iter().map(|title| format!("title \"{title}\"")));
     parts.extend(write.url.iter().map(|url| format!("link {url}")));
     parts.extend(write.attributes.iter().map(|(name, value)| attribute_text(name, value)));
+    // A link has both forms of its ref, and restores it.
+    let named = BTreeSet::from_iter(write.produced_refs.iter().map(RefName::from));
     let refs = [
-        (write.produced_refs.len(), "ref"),
+        (named.len(), "ref"),
         (write.removed_refs.len(), "removed ref"),
-        (write.restored_refs.len(), "restored ref"),
+        (write.restored_refs.iter().filter(|name| !named.contains(name)).count(), "restored ref"),
     ];
     parts.extend(refs.into_iter().filter(|(count, _)| *count > 0).map(|(count, noun)| counted(count as u64, noun)));
     parts.extend(write.since.iter().map(|time| format!("since {}", to_the_second(time))));

@@ -1,20 +1,28 @@
 //! `plimsoll artifacts undo`, `redo` and `erase`: a dry run, the question, and then the change.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use anyhow::Context as _;
 use clap::{ArgGroup, Args};
-use plimsoll_client::wire::http::v1::{EraseRequest, UndoRequest};
+use plimsoll_client::wire::http::v1::{EraseRequest, Remainder, UndoRequest};
 use plimsoll_client::{Client, Error, Outcome, Repair, RepairRequest, UnixNanos};
-use plimsoll_domain::projection::{Field, NotAField};
+use plimsoll_domain::projection::{Field, NotAField, SoughtText, as_it_looks};
 use plimsoll_node::platform::system_time;
 
-use super::report::Report;
+use super::copies::{self, Taken};
+use super::report::{PREVIEWED_REMAINDERS_MAX, Report, advise_deletion};
 use super::search_text;
 use super::selection::Selection;
 use crate::failure::Failure;
 use crate::input::{can_ask, is_confirmed};
 use crate::printer::{Printer, counted, shell_option};
+
+/// The most cursors that a node reads at once.
+const CURSORS_MAX: usize = 1_000;
+
+/// A shorter text is not erased from a whole tenant without a question.
+const UNSEEN_TEXT_BYTES_MIN: usize = 4;
 
 #[derive(Debug, Args)]
 pub(crate) struct RepairArguments {
@@ -69,6 +77,14 @@ pub(super) async fn erase(client: &Client, arguments: &EraseArguments, printer: 
         });
     }
     let containing = arguments.containing_file.as_deref().map(search_text::read).transpose()?;
+    let is_unseen = arguments.repair.yes && !arguments.repair.dry_run && arguments.repair.selection.is_empty();
+    if is_unseen && containing.as_ref().is_some_and(|text| as_it_looks(text).len() < UNSEEN_TEXT_BYTES_MIN) {
+        let detail = format!(
+            "--containing-file: a text of fewer than {UNSEEN_TEXT_BYTES_MIN} bytes is in many harmless values. Select the writes, \
+             for example with --artifact, or leave out --yes"
+        );
+        return Err(Failure::Config { detail });
+    }
     repair(client, &Action::Erase { arguments, containing }, &arguments.repair, printer).await
 }
 
@@ -93,7 +109,9 @@ pub(super) async fn repair(
         });
     }
     let tried = format!("{} the writes", action.verb());
-    let plan = action.send(client, selection, Mode::DryRun, printer).await.map_err(Failure::request(&tried))?;
+    let mut plan = action.send(client, selection, Mode::DryRun, printer).await.map_err(Failure::request(&tried))?;
+    let copies = action.copies_left(client, selection).await.map_err(Failure::request(&tried))?;
+    add_remainders(&mut plan, copies.clone());
     let started_at = UnixNanos::from_rfc3339(&plan.started_at).context("the node has sent no valid time")?;
     // The answer to the question may take hours, and nobody has seen the writes of that time.
     let counted = selection.up_to(started_at);
@@ -103,10 +121,15 @@ pub(super) async fn repair(
         return planned.conclude(printer);
     }
     if plan.changed == 0 && !action.marks_unchanged(&plan) {
-        return Report { mode: Mode::Apply, ..planned }.conclude(printer);
+        let result = Report { mode: Mode::Apply, ..planned }.conclude(printer);
+        action.advise(client, selection, &plan, printer).await;
+        return result;
     }
-    printer.remark(planned.preview());
-    if !arguments.yes {
+    if arguments.yes {
+        // The result lists what stays, so it is not listed twice.
+        printer.remark(planned.preview(0));
+    } else {
+        printer.remark(planned.preview(PREVIEWED_REMAINDERS_MAX));
         confirm(action, &plan, printer)?;
     }
     let mut done = action.send(client, &counted, Mode::Apply, printer).await.map_err(|error| {
@@ -115,6 +138,8 @@ pub(super) async fn repair(
         Failure::Request { tried, error: Box::new(error), hint }
     })?;
     done.examples = plan.examples;
+    add_remainders(&mut done, copies);
+    keep_only_absent(client, &mut done.left_without_status).await;
     // Writes that the dry run lacked may have arrived since, but be later than the time that it gave.
     if done.current && !plan.current {
         done.current = false;
@@ -122,11 +147,29 @@ pub(super) async fn repair(
         done.members_reached = plan.members_reached;
     }
     let result = Report { action, selection: &rest, repair: &done, mode: Mode::Apply }.conclude(printer);
+    action.advise(client, selection, &done, printer).await;
     if matches!(action, Action::Undo) && done.changed > 0 {
-        let writes = if done.unchanged == 0 { "To reverse this" } else { "To reverse this and the earlier undo" };
+        let writes = if done.unchanged == 0 {
+            "To reverse this"
+        } else {
+            "To reverse this, and redo the selected writes that were undone before"
+        };
         printer.remark(format!("{writes}, run: {}", Action::Redo.command(&counted)));
     }
     result
+}
+
+fn add_remainders(repair: &mut Repair, remainders: Vec<Remainder>) {
+    repair.unfinished += remainders.len() as u64;
+    repair.remainders.extend(remainders);
+}
+
+/// A later step of an undo may have given an artifact a status again. One that cannot be read is left out too, because it may have one.
+async fn keep_only_absent(client: &Client, artifact_ids: &mut BTreeSet<String>) {
+    for ids in Vec::from_iter(std::mem::take(artifact_ids)).chunks(CURSORS_MAX) {
+        let Ok(answer) = client.cursors(ids.to_vec()).await else { return };
+        artifact_ids.extend(answer.retired_versions.into_keys());
+    }
 }
 
 fn confirm(action: &Action<'_>, plan: &Repair, printer: &mut Printer) -> Result<(), Failure> {
@@ -162,13 +205,31 @@ impl Action<'_> {
 
     /// The selection that finishes the job after a partition. The other side may accept bad writes until then, so it gets no end.
     ///
-    /// People may correct the data on this side meanwhile. Those writes are left out, unless the selection tells them from bad ones.
-    /// An author does not do that well enough for an erasure, which is final.
+    /// People may correct the data on this side meanwhile, even under the same name. So those writes are left out, unless they have the
+    /// text of an erasure.
     fn after_partition(&self, selection: &Selection, plan: &Repair, started_at: UnixNanos) -> Selection {
-        if self.has_text() || (selection.names_a_job() && !matches!(self, Self::Erase { .. })) {
+        if self.has_text() {
             selection.clone()
         } else {
             selection.except_after(started_at.max(system_time()), &plan.members_reached)
+        }
+    }
+
+    /// Says what the user may want to do next. A node that is not current cannot know: another region may have given an artifact a status.
+    async fn advise(&self, client: &Client, selection: &Selection, done: &Repair, printer: &mut Printer) {
+        if !done.current {
+            return;
+        }
+        advise_deletion(&done.left_without_status, printer);
+        if let Some(whole) = selection.without_exception()
+            && let Ok(spared) = self.send(client, &whole, Mode::DryRun, printer).await
+            && spared.changed > 0
+        {
+            let writes = counted(spared.changed, "later write");
+            printer.remark(format!(
+                "--except-after has spared {writes}. If the job has kept writing, run: {}",
+                self.command(&whole)
+            ));
         }
     }
 
@@ -188,6 +249,20 @@ impl Action<'_> {
     /// A node that is not current marks even the writes that look right, because another region may have the opposite mark.
     pub(super) const fn marks_unchanged(&self, plan: &Repair) -> bool {
         plan.unchanged > 0 && !plan.current && !matches!(self, Self::Erase { .. })
+    }
+
+    async fn copies_left(&self, client: &Client, selection: &Selection) -> Result<Vec<Remainder>, Error> {
+        let sought;
+        let taken = match self {
+            _ if selection.deletions || selection.is_empty() => return Ok(Vec::new()),
+            Self::Redo => return Ok(Vec::new()),
+            Self::Undo => Taken::All,
+            Self::Erase { arguments, containing } => {
+                sought = containing.as_deref().and_then(SoughtText::new);
+                Taken::Erased { fields: &arguments.field, containing: sought.as_ref() }
+            }
+        };
+        copies::find(client, &selection.to_request(), &taken).await
     }
 
     async fn send(

@@ -1,5 +1,7 @@
 //! Tells what `undo`, `redo` or `erase` has done, or would do.
 
+use std::collections::BTreeSet;
+
 use plimsoll_client::Repair;
 use plimsoll_client::wire::http::v1::{FieldChange, Remainder, RepairExample};
 use serde_json::{Value, json};
@@ -9,13 +11,17 @@ use super::selection::Selection;
 use crate::failure::Failure;
 use crate::printer::table::{shortened, to_the_second};
 use crate::printer::{Lines, Printer, counted};
+use crate::projections::post::command_to_retire;
 use crate::projections::read::value_text;
 use crate::projections::staleness::regions;
 
 /// More would push the count and the examples off the screen before the question.
-const PREVIEWED_REMAINDERS_MAX: usize = 10;
+pub(super) const PREVIEWED_REMAINDERS_MAX: usize = 10;
 
 const VALUE_COLUMNS_MAX: usize = 40;
+
+/// Even with the longest ids, such a command fits into the 128 KiB that Linux allows for `sh -c`.
+const DELETIONS_IN_COMMAND_MAX: usize = 400;
 
 const AFTER_ERASURE: [&str; 2] = [
     "Earlier backups and exports keep the values.",
@@ -32,8 +38,8 @@ pub(super) struct Report<'a> {
 
 impl Report<'_> {
     /// What the user reads before the question.
-    pub(super) fn preview(&self) -> Lines {
-        let mut lines = self.lines(PREVIEWED_REMAINDERS_MAX);
+    pub(super) fn preview(&self, remainders_max: usize) -> Lines {
+        let mut lines = self.lines(remainders_max);
         lines.extend(self.gap().map(|gap| format!("Warning: {gap}.")));
         lines
     }
@@ -64,7 +70,8 @@ impl Report<'_> {
     }
 
     fn check_finished(&self) -> Result<(), Failure> {
-        if self.mode == Mode::DryRun || self.repair.unfinished == 0 {
+        // A dry run is how an operator checks that a text is gone.
+        if (self.mode == Mode::DryRun && !self.action.has_text()) || self.repair.unfinished == 0 {
             return Ok(());
         }
         if self.action.has_text() {
@@ -91,6 +98,9 @@ impl Report<'_> {
             lines.extend([format!(
                 "{writes} that already look right get a mark too, because another region may have the opposite one."
             )]);
+        }
+        if remainders_max == 0 {
+            return lines;
         }
         if !remainders.is_empty() {
             let heading = match self.action {
@@ -159,6 +169,20 @@ impl Report<'_> {
         };
         format!("{artifact_id}: {effect}")
     }
+}
+
+/// Prints the commands that delete the artifacts which an undo has left without a status. With JSON, the result names them.
+pub(super) fn advise_deletion(artifact_ids: &BTreeSet<String>, printer: &mut Printer) {
+    if artifact_ids.is_empty() {
+        return;
+    }
+    let artifacts = counted(artifact_ids.len() as u64, "artifact");
+    let mut lines = Lines::from(format!(
+        "The undo has left {artifacts} without a status. Their writes stay stored until you delete them:"
+    ));
+    let ids = Vec::from_iter(artifact_ids);
+    lines.extend(ids.chunks(DELETIONS_IN_COMMAND_MAX).map(|ids| format!("  {}", command_to_retire(ids))));
+    printer.remark(lines);
 }
 
 /// `status rejected → approved`, `owner bot → (none)`.

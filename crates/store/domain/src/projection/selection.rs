@@ -5,6 +5,7 @@ use std::fmt;
 
 use super::amendments::Signature;
 use super::fact::Fact;
+use crate::command_ids;
 use crate::id::{ArtifactId, Author, NodeId, TransitionId};
 use crate::prefixes::Prefixes;
 use crate::time_span::{TimeSpan, end_text};
@@ -25,6 +26,10 @@ pub struct Selection {
     pub artifact: Option<ArtifactId>,
     pub transition: Option<TransitionId>,
     pub is_only_deletions: bool,
+    /// Only the copies that `track` has made after a move.
+    pub is_only_copies: bool,
+    /// Whether it also selects what a purge has left of transitions.
+    pub includes_remainders: bool,
 }
 
 impl Selection {
@@ -49,6 +54,7 @@ impl Selection {
         self.matches_artifact(fact.artifact())
             && (self.transition.is_none() || self.transition.as_ref() == id)
             && (!self.is_only_deletions || id.is_none())
+            && (!self.is_only_copies || id.is_some_and(|id| command_ids::is_copy_of_track(id.as_str())))
     }
 
     pub fn matches_acceptance(&self, author: Option<&Author>, stamp: Timestamp) -> bool {

@@ -46,7 +46,7 @@ impl SoughtText {
         })
     }
 
-    pub(super) fn is_in(&self, value: &str) -> bool {
+    pub fn is_in(&self, value: &str) -> bool {
         let has_spelling = |reading: &Cow<'_, str>| self.spellings.iter().any(|text| reading.contains(text.as_str()));
         value.contains(&self.given) || readings(value).iter().any(has_spelling)
     }

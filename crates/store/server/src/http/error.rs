@@ -77,7 +77,7 @@ impl ApiError {
 
     /// The artifact is retired, and has had this version since.
     pub(crate) fn retired(version: Token) -> Self {
-        let error = Self::new(Kind::NotProjected, "the artifact is deleted");
+        let error = Self::new(Kind::NotProjected, "the artifact is deleted, or all its statuses are undone");
         Self { retired_version: Some(Box::new(version)), ..error }.header(header::ETAG, entity_tag(&version.to_text()))
     }
 
@@ -135,7 +135,9 @@ impl From<WriteError> for ApiError {
                 Self::new(Kind::UnverifiableRef, detail).retry_after(STORE_RETRY)
             }
             WriteError::NotProjected => Self::not_projected(),
-            WriteError::QuotaExceeded { .. } => Self::new(Kind::QuotaExceeded, detail),
+            WriteError::QuotaExceeded { .. } => {
+                Self::new(Kind::QuotaExceeded, format!("{detail}. Undoing unwanted writes makes room"))
+            }
             WriteError::UpgradeNeeded => Self::new(Kind::UpgradeNeeded, detail).retry_after(OPERATOR_RETRY),
             WriteError::HeldBack => Self::new(Kind::HeldBack, detail),
             WriteError::Overloaded { retry_after } => Self::new(Kind::Overloaded, detail).retry_after(retry_after),

@@ -96,6 +96,12 @@ pub enum ExportError {
         /// The directory.
         path: PathBuf,
     },
+    /// A node runs on the directory.
+    #[error("{} is in use by another process: stop its node first, or export a copy or a restored backup", path.display())]
+    InUse {
+        /// The directory.
+        path: PathBuf,
+    },
     /// The directory cannot be opened.
     #[error(transparent)]
     Directory(#[from] DirectoryError),
@@ -130,7 +136,10 @@ pub async fn export(
     if Directory::kind_of(path).is_none() {
         return Err(ExportError::NoStore { path: path.to_path_buf() });
     }
-    let (_directory, engine) = Directory::open(path, engine, EngineOptions { cache_bytes: CACHE_BYTES })?;
+    let (_directory, engine) = match Directory::open(path, engine, EngineOptions { cache_bytes: CACHE_BYTES }) {
+        Err(DirectoryError::InUse { path }) => return Err(ExportError::InUse { path }),
+        opened => opened?,
+    };
     // A store that has data has a name.
     let nobody = StoredIdentity { node: NodeId::new(0), incarnation: 0 };
     let (projections, writer) = Projections::open(engine, nobody, &Options::unlimited(Arc::new(system_time)))?;

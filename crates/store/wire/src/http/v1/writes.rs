@@ -85,11 +85,11 @@ pub struct Amendments {
     /// The fields that were erased from it: `title`, `url` or `attribute:NAME`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub erased: BTreeMap<String, Amendment>,
-    /// The latest repeat that gave it an earlier time. Only a node that has received that repeat knows it.
+    /// The latest repeat that gave it an earlier time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub backdated: Option<Amendment>,
-    /// The latest repeat by another author that resolved some of its refs. Only a node that has received that repeat knows it.
+    /// The latest repeat by another author that resolved some of its refs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub resolved: Option<Amendment>,
@@ -162,6 +162,9 @@ pub struct WriteSelection {
     /// With `true`, the write must be a deletion.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub deletions: bool,
+    /// With `true`, the write must be a copy that `plimsoll track` has made from the former name of a moved document.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub copies: bool,
 }
 
 /// A request to undo or redo writes.

@@ -43,6 +43,8 @@ parameters! {
         transition_id: Option<TransitionId> = TransitionId::parse,
         /// With `true`, only deletions.
         deletions: Option<bool> = true_or_false,
+        /// With `true`, only the copies that `plimsoll track` has made from the former names of moved documents.
+        copies: Option<bool> = true_or_false,
     }
 }
 
@@ -60,6 +62,8 @@ pub(super) fn from_query(filters: Filters, reader: &Reader) -> Result<Selection,
         artifact: filters.artifact_id,
         transition: filters.transition_id,
         is_only_deletions: filters.deletions == Some(true),
+        is_only_copies: filters.copies == Some(true),
+        includes_remainders: false,
     };
     if has_reversed_times(&selection) {
         return Err(ApiError::bad_request("until", UNTIL_BEFORE_SINCE));
@@ -82,6 +86,8 @@ pub(super) fn from_body(body: &WriteSelection) -> Result<Selection, ApiError> {
         artifact: field("artifact_id", body.artifact_id.as_deref(), ArtifactId::parse)?,
         transition: field("transition_id", body.transition_id.as_deref(), TransitionId::parse)?,
         is_only_deletions: body.deletions,
+        is_only_copies: body.copies,
+        includes_remainders: false,
     };
     if has_reversed_times(&selection) {
         return Err(invalid("selection.until", UNTIL_BEFORE_SINCE));
@@ -90,7 +96,7 @@ pub(super) fn from_body(body: &WriteSelection) -> Result<Selection, ApiError> {
 }
 
 /// A long name is shortened as it was when its token wrote.
-fn author_named(name: &str) -> Result<Author, TextRule> {
+pub(crate) fn author_named(name: &str) -> Result<Author, TextRule> {
     Actor::shortened(name).map(Author::from)
 }
 
