@@ -68,7 +68,7 @@ pub use pages::{ListFilter, ListPage, PAGE_ROWS_MAX, Page, ScanObserver, Summary
 pub use past::{AsOf, Then, UnknownArtifacts};
 pub use position::{NotAPosition, Position};
 pub use projections::{Enqueued, Projections, Whole};
-pub use remainders::Remainder;
+pub use remainders::{PurgeNeeds, Remainder};
 pub use repairs::{Example, RepairJob, RepairMode, RepairStep};
 pub use scans::{Census, Folder, GroupCount, SCANNED_MAX, ValueCensus};
 pub use shared::{ConflictCounts, Progress};

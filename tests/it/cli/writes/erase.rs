@@ -81,11 +81,21 @@ fn places_that_keep_the_text_are_named_once_and_fail_the_command() {
     store.post("ann", "in-status", "t-3", json!({"status": format!("failed again: {SECRET}")}));
     store.post("ann", "in-status", "t-4", json!({"status": "passed"}));
     store.post("ann", "in-name", "t-5", json!({"status": "draft", "attributes": {SECRET: "yes"}}));
-    for (options, code) in [("--dry-run", 0), ("--yes", 5), ("--yes", 5)] {
+    for options in ["--dry-run", "--yes", "--yes"] {
         let erased = store.shell(&format!("plimsoll artifacts erase --containing-file - {options}"), SECRET);
-        assert!(erased.code == code && !format!("{erased:?}").contains("nter2"), "{options}: {erased:?}");
+        assert!(erased.code == 5 && !format!("{erased:?}").contains("nter2"), "{options}: {erased:?}");
         assert_has(&erased.answers, "  in-name (t-5): an attribute's name has it: delete the artifact");
         assert_eq!(erased.answers.matches("a status has it: delete the artifact").count(), 1, "{erased:?}");
     }
     assert_eq!(store.get("in-title")["title"], json!(null));
+}
+
+#[test]
+fn a_very_short_text_is_not_erased_everywhere_without_a_question() {
+    let store = Store::start(&[]);
+    store.post("ann", "spec", "t-1", json!({"status": "new", "title": "Refunds"}));
+    let refused = store.shell("plimsoll artifacts erase --containing-file - --yes", "fu");
+    assert_eq!((refused.code, &store.get("spec")["title"]), (2, &json!("Refunds")), "{refused:?}");
+    let erased = store.shell("plimsoll artifacts erase --containing-file - --yes --artifact spec", "fu");
+    assert_eq!((erased.code, &store.get("spec")["title"]), (0, &json!(null)), "{erased:?}");
 }

@@ -33,7 +33,7 @@ pub(super) fn read(file: &Path) -> Result<String, Failure> {
     parse(&bytes).map_err(refuse)
 }
 
-/// A wrong guess would either miss the secret or erase too much for good, so only line ends and blank lines are removed.
+/// A wrong guess would either miss the secret or erase too much for good, so only blank lines and the blank end of the line are removed.
 fn parse(bytes: &[u8]) -> Result<String, &'static str> {
     if bytes.len() as u64 > FILE_BYTES_MAX {
         return Err(TOO_LONG);
@@ -44,11 +44,11 @@ fn parse(bytes: &[u8]) -> Result<String, &'static str> {
     }
     let mut lines = text.split(['\r', '\n']).filter(|line| !as_it_looks(line).trim().is_empty());
     let text = lines.next().ok_or("is empty")?;
-    let looks = as_it_looks(text);
+    let text = text.trim_end_matches(|last: char| as_it_looks(&last.to_string()).trim().is_empty());
     if lines.next().is_some() {
         Err("has several lines. Give one line at a time: the whole value that contains it is erased")
-    } else if looks.trim() != looks {
-        Err("begins or ends with a space or a tab. Remove it")
+    } else if as_it_looks(text).starts_with(' ') {
+        Err("begins with a space or a tab. Remove it")
     } else if text.contains(|character: char| character.is_control() && character != '\t') {
         Err("has a control character. Remove it, or give only a part of the value")
     } else if text.len() > TEXT_BYTES_MAX {
@@ -74,7 +74,7 @@ mod tests {
 
     #[test]
     fn line_ends_and_encodings_do_not_change_the_text() {
-        let saved = ["hünter 2", "hünter 2\n", "hünter 2\r\n", "\nhünter 2\r\n \r\n", "\u{feff}hünter 2\r"];
+        let saved = ["hünter 2", "hünter 2\n", "hünter 2 \t\r\n", "\nhünter 2\r\n \r\n", "\u{feff}hünter 2\r"];
         let wide = [u16::to_le_bytes, u16::to_be_bytes].map(|order| utf_16("\u{feff}hünter 2\r\n", order));
         for bytes in saved.map(Vec::from).into_iter().chain(wide) {
             assert_eq!(read_bytes(&bytes).as_deref(), Ok("hünter 2"), "{bytes:?}");
@@ -86,9 +86,9 @@ mod tests {
         for (bytes, rule) in [
             (Vec::from(" \r\n"), "is empty"),
             (Vec::from("\u{202a}\u{200b}\n"), "is empty"),
-            (Vec::from("\u{202a}hunter\u{a0}\u{202c}"), "a space"),
+            (Vec::from("\u{202a}\u{a0}hunter\u{202c}"), "a space"),
             (Vec::from("hunter\nhunter\n"), "several lines"),
-            (Vec::from("hunter \r\n"), "a space"),
+            (Vec::from(" hunter\r\n"), "a space"),
             (Vec::from("hunter\u{1a}"), "control character"),
             (Vec::from(b"hunter\xfc"), "UTF-8"),
             (utf_16("hunter", u16::to_le_bytes), "UTF-8"),

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use plimsoll_domain::command_ids::is_repeat_of_set;
 use plimsoll_domain::id::{ArtifactId, Status, TenantId, TransitionId, UNDELETE_PREFIX};
 use plimsoll_domain::projection::{Fact, Place, Repair, Selection, Signature, TextPlace};
 use plimsoll_domain::timestamp::Timestamp;
@@ -26,6 +27,8 @@ pub enum Remainder {
     Purged,
     /// This transition is not selected, and repeats a status that a selected one has brought.
     RepeatedStatus(TransitionId),
+    /// This transition has a copy of a selected status, which `set` needed for a link before the store was upgraded.
+    CopiedStatus(TransitionId),
     /// A selected repeat has resolved a ref of this transition.
     ResolvedRef(TransitionId),
     /// A selected repeat has given this transition an earlier time.
@@ -37,7 +40,16 @@ pub enum Remainder {
     /// A selected deletion is not redone, because its artifact would be purged at once.
     OldDeletion,
     /// The text of an erasure stays in this place of a write.
-    Text(TextPlace, Option<TransitionId>),
+    Text(TextPlace, Option<TransitionId>, PurgeNeeds),
+}
+
+/// What has to happen before a purge takes the content of a write.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum PurgeNeeds {
+    Deletion,
+    /// The write was accepted after the deletion that hides it.
+    Undo,
+    OnlyTime,
 }
 
 impl Projections {
@@ -90,33 +102,37 @@ impl Projections {
         let mut remainders = Vec::new();
         for Logged { fact, .. } in selected.iter().filter(|write| !write.is_hidden) {
             let repeat = retry_if_moved(|| self.repeat_of(tenant, selection, fact)).await?;
-            remainders.extend(repeat.map(|id| (fact.artifact().clone(), Remainder::RepeatedStatus(id))));
+            remainders.extend(repeat.map(|remainder| (fact.artifact().clone(), remainder)));
             tokio::task::coop::consume_budget().await;
         }
         Ok(remainders)
     }
 
-    /// The transition that gives the status after the undo, if it only repeats a status that began with this selected one.
+    /// The transition that gives the status after the undo, if it only repeats or copies a status that began with this selected one.
     async fn repeat_of(
         &self,
         tenant: &TenantId,
         selection: &Selection,
         selected: &Fact,
-    ) -> Result<Option<TransitionId>, ReadError> {
+    ) -> Result<Option<Remainder>, ReadError> {
         let Some(status) = selected.transition().and_then(|transition| transition.status.as_ref()) else {
             return Ok(None);
         };
         let place = selected.place();
         let head = self.head(tenant, selected.artifact())?.unwrap_or_default();
-        let Some(winner) = head.projection.winner.as_ref().map(|winner| winner.place).filter(|at| *at > place) else {
-            return Ok(None);
-        };
+        let Some(winner) = head.projection.winner.as_ref().map(|winner| winner.place) else { return Ok(None) };
         let life = Life::present(self, (tenant, selected.artifact()), head, Undone::Included);
         let previous = next_status(&mut life.walk(Direction::Backward, Some(place)), selection).await?;
-        if previous.is_some_and(|previous| previous.status == *status) {
+        let mut walk = life.walk(Direction::Forward, Some(place));
+        if let Some(previous) = previous.filter(|previous| previous.status == *status) {
+            // A copy was accepted after its original, and is dated just before it.
+            let is_copy = is_repeat_of_set(previous.id.as_str()) && previous.place.stamp() > selected.first;
+            let stays = is_copy && !previous.is_selected && are_all_selected(&mut walk, selection).await?;
+            return Ok(stays.then_some(Remainder::CopiedStatus(previous.id)));
+        }
+        if winner <= place {
             return Ok(None);
         }
-        let mut walk = life.walk(Direction::Forward, Some(place));
         let mut repeat = None;
         let mut has_changed = false;
         while let Some(later) = next_status(&mut walk, selection).await? {
@@ -131,7 +147,7 @@ impl Projections {
                 break;
             }
         }
-        Ok(repeat)
+        Ok(repeat.map(Remainder::RepeatedStatus))
     }
 
     /// What stays of an undo because an artifact was deleted before, or was undeleted since.
@@ -210,6 +226,15 @@ async fn next_status(walk: &mut Walk<'_>, selection: &Selection) -> Result<Optio
         }
     }
     Ok(None)
+}
+
+async fn are_all_selected(statuses: &mut Walk<'_>, selection: &Selection) -> Result<bool, ReadError> {
+    while let Some(next) = next_status(statuses, selection).await? {
+        if !next.is_selected {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 
 /// What selected repeats have done to a transition that is not selected.

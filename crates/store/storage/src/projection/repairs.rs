@@ -6,7 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use plimsoll_domain::id::{ArtifactId, TenantId};
-use plimsoll_domain::projection::{Effect, Erasure, Fact, Field, Projection, Repair, Selection};
+use plimsoll_domain::projection::{Effect, Erasure, Fact, Field, Projection, Purge, Repair, Selection};
+use plimsoll_domain::timestamp::UnixNanos;
 
 use crate::engine::Direction;
 use crate::error::{ReadError, WriteError};
@@ -14,7 +15,7 @@ use crate::projection::commit::request::{RepairOrder, Target, Work};
 use crate::projection::history::{Life, Undone};
 use crate::projection::history_walk::{Between, Walk};
 use crate::projection::projections::{Projections, WhenFull, retry_if_moved};
-use crate::projection::remainders::{Remainder, remainders_of_repeats};
+use crate::projection::remainders::{PurgeNeeds, Remainder, remainders_of_repeats};
 use crate::projection::write_log::{LogOrder, Logged};
 
 /// The most writes of one step.
@@ -61,7 +62,10 @@ impl Projections {
     /// # Errors
     /// See [`WriteError`]. Some facts of the step may be changed.
     pub async fn repair(&self, tenant: &TenantId, job: &RepairJob, after: u64) -> Result<RepairStep, WriteError> {
-        let page = self.writes(tenant, &job.selection, (LogOrder::OldestFirst, Some(after)), STEP_WRITES_MAX).await?;
+        // What a purge has left cannot be repaired, but its names may have the text of an erasure.
+        let searched =
+            Selection { includes_remainders: matches!(job.order.repair, Repair::Erase(_)), ..job.selection.clone() };
+        let page = self.writes(tenant, &searched, (LogOrder::OldestFirst, Some(after)), STEP_WRITES_MAX).await?;
         let mut step = RepairStep { next: (!page.is_last).then_some(page.reached), ..RepairStep::default() };
         let effect_on = |write: &Logged| job.order.repair.effect_on(&write.fact, job.order.started_at);
         let (mut selected, repeated): (Vec<Logged>, Vec<Logged>) =
@@ -69,7 +73,7 @@ impl Projections {
         if let Repair::Erase(erasure) = &job.order.repair {
             step.remainders = self.text_left_in(tenant, erasure, &selected).await?;
         }
-        selected.retain(|write| effect_on(write) != Effect::None);
+        selected.retain(|write| !write.fact.is_remainder && effect_on(write) != Effect::None);
         step.remainders.extend(self.leave_out_deletions(tenant, &job.order.repair, &mut selected).await?);
         if job.order.repair == Repair::Undo {
             step.remainders.extend(repeated.iter().flat_map(|write| remainders_of_repeats(write, &job.selection)));
@@ -84,9 +88,6 @@ impl Projections {
                 let stamped = selected.iter().filter(|write| job.order.stamps(effect_on(write)));
                 let targets = stamped.map(|write| Target::of(&write.fact)).collect();
                 let replaced = self.amend(tenant, &job.order, targets).await?;
-                if job.order.repair == Repair::Undo {
-                    step.left_without_status = self.without_status(tenant, &selected).await?;
-                }
                 step.changed = step.changed.saturating_sub(replaced);
                 if replaced > 0 {
                     step.next = Some(page.reached);
@@ -94,6 +95,10 @@ impl Projections {
             }
             RepairMode::Count => {}
             RepairMode::CountWithExamples => step.examples = self.examples(tenant, job, &changing).await?,
+        }
+        // A dry run knows this only if nothing is left to do.
+        if job.order.repair == Repair::Undo && (job.mode == RepairMode::Apply || changing.is_empty()) {
+            step.left_without_status = self.without_status(tenant, &selected).await?;
         }
         Ok(step)
     }
@@ -106,17 +111,28 @@ impl Projections {
         selected: &[Logged],
     ) -> Result<Vec<(ArtifactId, Remainder)>, ReadError> {
         let mut left = BTreeMap::new();
-        for Logged { fact, repeats, .. } in selected.iter().filter(|_| erasure.containing.is_some()) {
+        for write @ Logged { fact, repeats, .. } in selected.iter().filter(|_| erasure.containing.is_some()) {
             let mut places = erasure.places_left_in(fact, repeats);
             if let Some(lost) = self.losing_content_of(tenant, fact)? {
                 places.extend(erasure.places_left_in(&lost, repeats));
             }
             for place in places {
-                left.entry((fact.artifact(), place)).or_insert_with(|| erasure.name_of(fact).cloned());
+                let needs = self.purge_needs(tenant, write)?;
+                left.entry((fact.artifact(), place, needs)).or_insert_with(|| erasure.name_of(fact).cloned());
             }
             tokio::task::coop::consume_budget().await;
         }
-        Ok(left.into_iter().map(|((artifact, place), id)| (artifact.clone(), Remainder::Text(place, id))).collect())
+        let named = |((artifact, place, needs), id)| (ArtifactId::clone(artifact), Remainder::Text(place, id, needs));
+        Ok(left.into_iter().map(named).collect())
+    }
+
+    fn purge_needs(&self, tenant: &TenantId, write: &Logged) -> Result<PurgeNeeds, ReadError> {
+        let projection = self.head(tenant, write.fact.artifact())?.unwrap_or_default().projection;
+        Ok(match projection.purge_of(&write.fact, UnixNanos::new(u64::MAX)) {
+            Purge::Remove | Purge::Reduce => PurgeNeeds::OnlyTime,
+            Purge::Keep if write.is_hidden && projection.winner.is_none() => PurgeNeeds::Undo,
+            Purge::Keep => PurgeNeeds::Deletion,
+        })
     }
 
     /// Takes the deletions that a repair has to leave as they are out of the selected writes. Returns why, once for each artifact.
@@ -139,10 +155,10 @@ impl Projections {
         Ok(left)
     }
 
-    /// The artifacts that have no status now, and undone ones among these writes that no deletion hides.
+    /// The artifacts that have no status now, and undone transitions among these writes that no deletion hides.
     async fn without_status(&self, tenant: &TenantId, undone: &[Logged]) -> Result<Vec<ArtifactId>, ReadError> {
         let mut latest = BTreeMap::new();
-        for fact in undone.iter().map(Logged::fact).filter(|fact| fact.posted_status().is_some()) {
+        for fact in undone.iter().map(Logged::fact).filter(|fact| fact.transition().is_some()) {
             let place = latest.entry(fact.artifact()).or_insert_with(|| fact.place());
             *place = fact.place().max(*place);
         }

@@ -58,6 +58,6 @@ async fn an_erasure_names_a_status_that_has_lost_a_conflict() {
     absorb(&store, &fact("a", "t", "new", 1)).await;
     absorb(&store, &fact("a", "t", "failed: hunter2", 2)).await;
     let step = store.repair(erasure_of("hunter2"), Selection::default()).await;
-    assert!(matches!(step.remainders[..], [(_, Remainder::Text(TextPlace::Status, Some(_)))]), "{step:?}");
+    assert!(matches!(step.remainders[..], [(_, Remainder::Text(TextPlace::Status, Some(_), _))]), "{step:?}");
     store.close();
 }

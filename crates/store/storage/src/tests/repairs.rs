@@ -1,9 +1,9 @@
 //! Undoing, redoing and erasing at one store.
 
-use plimsoll_domain::projection::{Erasure, Field, Repair, Selection, SoughtText};
+use plimsoll_domain::projection::{Erasure, Field, Repair, Selection, SoughtText, TextPlace};
 
 use super::*;
-use crate::projection::{Remainder, RepairJob, RepairMode, RepairOrder, RepairStep};
+use crate::projection::{PurgeNeeds, Remainder, RepairJob, RepairMode, RepairOrder, RepairStep};
 
 impl Fixture {
     pub(super) fn job(&self, repair: Repair, selection: Selection) -> RepairJob {
@@ -195,6 +195,8 @@ async fn a_transition_that_is_undone_or_erased_is_reduced_by_a_purge() {
     }
     assert_eq!(store.all().await.iter().filter(|stored| stored.fact.is_remainder).count(), 2);
     assert_eq!(store.repair(Repair::Redo, by("bot")).await.changed, 0, "the log does not list a remainder");
+    let left = store.repair(erasure_of("undone"), Selection::default()).await.remainders;
+    assert_eq!(left, [(artifact("a"), Remainder::Text(TextPlace::TransitionId, None, PurgeNeeds::OnlyTime))]);
     assert!(store.accept(titled(draft("a", "erased", "new"), "hunter2")).await.repeated);
     assert_eq!(store.shown("a").await, None);
 }
@@ -214,15 +216,51 @@ async fn an_undo_names_what_it_cannot_take_back() {
     let repeat = with_refs(draft("backdated", "backdated", "good"), vec![pending("k")]);
     store.accept(Draft { occurred_at: Some("2020-01-01T00:00:00Z".into()), ..repeat }).await;
 
-    let mut step = store.repair(Repair::Undo, by("ci")).await;
-    step.remainders.sort_by_key(|(artifact, _)| artifact.clone());
+    // This member gets the transitions only after the repeats have changed them.
+    let other = Fixture::named(Arc::new(Memory::new()), 8, |_| {});
+    other.pass(1);
+    other.projections.absorb(store.all().await).await.unwrap();
+
     let expected = [
         (artifact("backdated"), Remainder::EarlierTime(id("backdated"))),
         (artifact("repeated"), Remainder::RepeatedStatus(id("repeated-next"))),
         (artifact("resolved"), Remainder::ResolvedRef(id("resolved"))),
     ];
-    assert_eq!((step.changed, step.remainders.as_slice()), (2, expected.as_slice()));
-    assert_eq!(store.status_of("resolved").await.unwrap(), "good");
+    for member in [store, other] {
+        let mut step = member.repair(Repair::Undo, by("ci")).await;
+        step.remainders.sort_by_key(|(artifact, _)| artifact.clone());
+        assert_eq!((step.changed, step.remainders.as_slice()), (2, expected.as_slice()));
+        assert_eq!(member.status_of("resolved").await.unwrap(), "good");
+    }
+}
+
+#[tokio::test]
+async fn a_repeat_at_a_node_that_lacked_the_original_is_named_at_a_third_member() {
+    let [store, cut_off, third] = [7, 8, 9].map(|node| Fixture::named(Arc::new(Memory::new()), node, |_| {}));
+    store.accept_from("ann", draft("a", "t", "good")).await;
+    cut_off.pass(1);
+    third.pass(1);
+    cut_off.accept(Draft { occurred_at: Some("2020-01-01T00:00:00Z".into()), ..draft("a", "t", "good") }).await;
+    cut_off.projections.absorb(store.all().await).await.unwrap();
+    third.projections.absorb(cut_off.all().await).await.unwrap();
+    let step = third.repair(Repair::Undo, by("ci")).await;
+    assert_eq!(step.remainders, [(artifact("a"), Remainder::EarlierTime(id("t")))]);
+}
+
+#[tokio::test]
+async fn an_undo_names_the_copy_of_a_status_that_a_link_has_needed() {
+    let store = Fixture::memory();
+    for name in ["copied", "corrected"] {
+        let posted_at = store.accept(draft(name, name, "bad")).await.token.stamp.time;
+        let just_before = posted_at.before(Duration::from_nanos(1)).to_text();
+        let copy = draft(name, &format!("set-repeat-{name}"), "bad");
+        store.accept_from("ann", Draft { occurred_at: Some(just_before), ..copy }).await;
+    }
+    store.accept_from("ann", draft("corrected", "correction", "good")).await;
+    for _ in 0..2 {
+        let step = store.repair(Repair::Undo, by("ci")).await;
+        assert_eq!(step.remainders, [(artifact("copied"), Remainder::CopiedStatus(id("set-repeat-copied")))]);
+    }
 }
 
 /// The other side has redone the write meanwhile, so leaving it alone as "already undone" would let the earlier command win.

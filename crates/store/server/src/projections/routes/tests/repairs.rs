@@ -224,6 +224,24 @@ async fn an_erasure_names_each_place_in_which_its_text_stays_without_repeating_i
 }
 
 #[tokio::test]
+async fn the_advice_for_a_status_leads_to_its_purge() {
+    let node = Node::new();
+    let advice = async |text: &str| {
+        let done = step(&node, "erase", json!({"containing": text})).await;
+        done["remainders"][0]["detail"].as_str().unwrap().to_owned()
+    };
+    write(&node, ALL, "t-1", json!({"status": "early"})).await;
+    assert!(advice("early").await.contains("delete the artifact"));
+    assert!(node.send(Call::new(Method::DELETE, "/projections/spec").token(ALL)).await.status < 300);
+    assert!(advice("early").await.contains("wait for its purge"));
+    let late = json!({"artifact_id": "spec", "transition_id": "t-2", "status": "late", "produced_refs": [], "occurred_at": "2020-01-01T00:00:00Z"});
+    assert!(node.send(post(&late)).await.status < 300);
+    assert!(advice("late").await.contains("undo this transition"));
+    step(&node, "undo", json!({"selection": {"transition_id": "t-2"}})).await;
+    assert!(advice("late").await.contains("wait for its purge"));
+}
+
+#[tokio::test]
 async fn an_erasure_names_ids_authors_and_erased_names_even_if_it_changes_nothing() {
     let node = Node::new();
     write(&node, JOB, "t-1", json!({"status": "new", "attributes": {"phone": "555"}})).await;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use plimsoll_domain::id::ArtifactId;
 use plimsoll_domain::projection::{Field, Projection, TextPlace};
-use plimsoll_storage::projection::{Example, Remainder};
+use plimsoll_storage::projection::{Example, PurgeNeeds, Remainder};
 use plimsoll_wire::http::v1::{self, FieldChange, RemainderReason, RepairExample};
 use serde_json::Value;
 
@@ -67,6 +67,7 @@ fn differences(before: &BTreeMap<Shown, Value>, after: &BTreeMap<Shown, Value>) 
 }
 
 pub(super) fn remainder((artifact, remainder): (ArtifactId, Remainder)) -> v1::Remainder {
+    let of_text;
     let (reason, transition, detail) = match remainder {
         Remainder::Purged => (
             RemainderReason::Purged,
@@ -77,6 +78,11 @@ pub(super) fn remainder((artifact, remainder): (ArtifactId, Remainder)) -> v1::R
             RemainderReason::RepeatedStatus,
             Some(id),
             "the status stays, because a later transition has repeated it: undo that one too, or set the right status",
+        ),
+        Remainder::CopiedStatus(id) => (
+            RemainderReason::Copied,
+            Some(id),
+            "the status stays, because `set` has copied it to add a link: set the right status",
         ),
         Remainder::ResolvedRef(id) => (
             RemainderReason::ResolvedRef,
@@ -103,9 +109,10 @@ pub(super) fn remainder((artifact, remainder): (ArtifactId, Remainder)) -> v1::R
             None,
             "the deletion stays undone, because it is so old that the artifact would be purged at once: delete the artifact again",
         ),
-        Remainder::Text(place, id) => {
-            let (reason, detail) = text_left_in(place);
-            (reason, id, detail)
+        Remainder::Text(place, id, needs) => {
+            let (reason, advice) = text_left_in(place, needs);
+            of_text = advice;
+            (reason, id, of_text.as_str())
         }
     };
     v1::Remainder {
@@ -116,35 +123,34 @@ pub(super) fn remainder((artifact, remainder): (ArtifactId, Remainder)) -> v1::R
     }
 }
 
-const fn text_left_in(place: TextPlace) -> (RemainderReason, &'static str) {
+fn text_left_in(place: TextPlace, needs: PurgeNeeds) -> (RemainderReason, String) {
+    let purge = match needs {
+        PurgeNeeds::Deletion => "delete the artifact, and post no status to it until it is purged",
+        PurgeNeeds::Undo => "undo this transition, because the purge of its deleted artifact would keep it otherwise",
+        PurgeNeeds::OnlyTime => "the artifact is deleted, so wait for its purge, and post no status to it",
+    };
     match place {
-        TextPlace::Status => (
-            RemainderReason::TextInStatus,
-            "a status has it: delete the artifact, and post no status to it until it is purged",
-        ),
-        TextPlace::Ref => (
-            RemainderReason::TextInRef,
-            "a ref has it: delete the artifact, and post no status to it until it is purged",
-        ),
+        TextPlace::Status => (RemainderReason::TextInStatus, format!("a status has it: {purge}")),
+        TextPlace::Ref => (RemainderReason::TextInRef, format!("a ref has it: {purge}")),
         TextPlace::AttributeName => (
             RemainderReason::TextInAttributeName,
-            "an attribute's name has it: delete the artifact, and post no status to it until it is purged. Do not erase that attribute, because its name would then stay for good",
+            format!("an attribute's name has it: {purge}. The name of an erased attribute stays even then"),
         ),
         TextPlace::TransitionId => (
             RemainderReason::TextInTransitionId,
-            "a transition id has it: delete the artifact, and post no status to it until it is purged. The id of an undone or erased transition stays even then",
+            format!("a transition id has it: {purge}. The id of an undone or erased transition stays even then"),
         ),
         TextPlace::ArtifactId => (
             RemainderReason::TextInArtifactId,
-            "the artifact's id has it, and stays even after a purge: import an edited export into a new cluster",
+            "the artifact's id has it, and stays even after a purge: import an edited export into a new cluster".into(),
         ),
         TextPlace::Author => (
             RemainderReason::TextInAuthor,
-            "an author's name has it, and may stay even after a purge: replace that API token, and import an export into a new cluster",
+            "an author's name has it, and may stay even after a purge: replace that API token, and import an export into a new cluster".into(),
         ),
         TextPlace::SimilarValue => (
             RemainderReason::SimilarValue,
-            "a value has its words in another letter case or order: look at it with `plimsoll artifacts log`, and erase that spelling too",
+            "a value has its words in another letter case or order: read it with `plimsoll artifacts log --artifact ID`, and erase that spelling too".into(),
         ),
     }
 }
