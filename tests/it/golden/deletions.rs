@@ -1,7 +1,7 @@
 //! Deletions of their own, remainders, refs that are opened without a status, and heads with a run: records of version 7.
 
 use plimsoll_domain::id::Author;
-use plimsoll_domain::projection::{Erasure, Field, Gap, Provenance, RefDraft, Repair, RunStart, Signature};
+use plimsoll_domain::projection::{Erasure, Field, Gap, Provenance, RefDraft, Repair, Repeats, RunStart, Signature};
 use plimsoll_wire::record::v7;
 
 use super::*;
@@ -11,14 +11,17 @@ fn posted(id: &str, status: Option<&str>, refs: Vec<RefDraft>, time: u64) -> Fac
     Fact::new(Body::Transition(Transition::parse("spec-search", id, status, refs, title).unwrap()), stamp(time))
 }
 
-fn facts() -> [(&'static str, Fact); 4] {
+fn facts() -> [(&'static str, Fact); 5] {
     let signature = |time| Signature { stamp: stamp(time), author: Author::parse("ops").unwrap() };
     let erasure = Repair::Erase(Erasure { fields: [Field::Title].into(), containing: None });
     let erased = erasure.apply(&posted("t-1", Some("draft"), Vec::new(), 1), signature(5));
     let provenance = Some(Provenance { author: Author::parse("ci").unwrap(), previous_tombstone: None });
     let deletion = Fact { provenance, ..Fact::new(Body::Deletion(erased.artifact().clone()), stamp(2)) };
     let pending = RefDraft { target_repo: "acme/web".into(), idempotency_key: "k".into(), resolution: None };
+    let mut repeated = Fact { last: stamp(6), ..posted("t-5", Some("draft"), Vec::new(), 4) };
+    repeated.note_repeats(Repeats { backdated: Some(signature(5)), resolved: Some(signature(6)) });
     [
+        ("repeated", repeated),
         ("remainder", Repair::Undo.apply(&erased, signature(6)).reduced()),
         ("undone-deletion", Repair::Undo.apply(&deletion, signature(7))),
         ("deletion", deletion),

@@ -3,6 +3,7 @@
 use super::amendments::Amendments;
 use super::place::Place;
 use super::produced_refs::RefKey;
+use super::repeats::Repeats;
 use super::transition::{ProducedRef, Transition};
 use crate::coverage::{self, Mark};
 use crate::id::{ArtifactId, Author, Status};
@@ -24,6 +25,8 @@ pub struct Fact {
     pub occurred_at: Option<UnixNanos>,
     /// `None` if it was first accepted while a member had an earlier release.
     pub provenance: Option<Provenance>,
+    /// Like the provenance, they are not content. Few facts have any.
+    pub repeats: Option<Box<Repeats>>,
     pub amendments: Amendments,
     pub id_scope: IdScope,
     /// Whether a purge has [reduced](Fact::reduced) this transition.
@@ -56,7 +59,7 @@ pub enum Body {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Provenance {
     pub author: Author,
-    /// For a tombstone, the artifact's tombstone before it. Only the latest is stored, so nothing else tells which of the hidden
+    /// For a tombstone, the artifact's tombstone before it. Only the latest tombstone is stored, so nothing else tells which of the hidden
     /// transitions this retirement has hidden.
     pub previous_tombstone: Option<Timestamp>,
 }
@@ -79,6 +82,7 @@ impl Fact {
             last: stamp,
             occurred_at: None,
             provenance: None,
+            repeats: None,
             amendments: Amendments::default(),
             id_scope: IdScope::Tenant,
             is_remainder: false,
@@ -147,7 +151,18 @@ impl Fact {
         fact
     }
 
-    /// Whether it counts towards the quota of its tenant. What a tenant has no way to remove does not.
+    /// Adds to the repeats that it has noted.
+    pub fn note_repeats(&mut self, added: Repeats) {
+        if !added.is_empty() {
+            self.repeats = Some(Box::new(added.join(self.noted_repeats())));
+        }
+    }
+
+    pub fn noted_repeats(&self) -> Repeats {
+        self.repeats.as_deref().cloned().unwrap_or_default()
+    }
+
+    /// Whether it counts towards the quota of its tenant. Undone transitions, remainders and deletions do not, because a tenant cannot remove them.
     pub fn counts_for_quota(&self) -> bool {
         self.live_transition().is_some() && !self.is_remainder
     }
@@ -157,7 +172,7 @@ impl Fact {
     pub fn reduced(&self) -> Self {
         let Some(Transition { artifact, id, .. }) = self.transition() else { return self.clone() };
         let body = Body::Transition(Transition::emptied(artifact.clone(), id.clone()));
-        let mut remainder = Self { body, is_remainder: true, ..self.clone() };
+        let mut remainder = Self { body, is_remainder: true, repeats: None, ..self.clone() };
         if planted::has(Bug::RemainderLosesErasures) {
             remainder.amendments = Amendments::new(self.amendments.undo_mark().cloned(), [].into());
         }
@@ -169,6 +184,12 @@ impl Fact {
     /// Each transition first gets the amendments of the other. So contents are compared without the fields that either has erased, and an
     /// erasure holds whichever content stands.
     pub fn join(&self, other: &Self) -> Joined {
+        let mut joined = self.join_all_but_repeats(other);
+        joined.fact.note_repeats(self.noted_repeats().join(other.noted_repeats()));
+        joined
+    }
+
+    fn join_all_but_repeats(&self, other: &Self) -> Joined {
         let without_conflict = |fact| Joined { fact, conflict: false, disputes: Vec::new() };
         match self.body {
             Body::Tombstone(_) => return without_conflict(self.join_tombstones(other)),

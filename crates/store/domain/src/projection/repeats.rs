@@ -1,4 +1,4 @@
-//! Repeats that change a transition. The transition keeps its first author, so nothing in the joined fact tells who has changed it.
+//! Repeats that change a transition. The transition keeps its first author, so the authors of such repeats are noted beside it.
 
 use super::amendments::Signature;
 use super::fact::Fact;
@@ -34,9 +34,9 @@ impl Repeats {
         self.backdated.is_none() && self.resolved.is_none()
     }
 
-    /// These, and the earlier ones that they do not replace.
+    /// The later repeat of each kind.
     #[must_use]
-    pub fn or(self, earlier: Self) -> Self {
-        Self { backdated: self.backdated.or(earlier.backdated), resolved: self.resolved.or(earlier.resolved) }
+    pub fn join(self, other: Self) -> Self {
+        Self { backdated: self.backdated.max(other.backdated), resolved: self.resolved.max(other.resolved) }
     }
 }

@@ -17,7 +17,7 @@ use super::stamp::StampV1;
 use super::v3::{self, FactV3};
 use super::v4::{self, FactV4};
 use super::v5::{self, FactV5};
-use super::v6::{self, FactV6};
+use super::v6::{self, FactV6, RepeatsV6};
 use super::v7;
 use super::{RecordError, decode, decode_first, decode_start, decode_tail, encode, schema_of};
 use crate::compact;
@@ -280,9 +280,13 @@ pub fn encode_fact(tenant: &TenantId, fact: &Fact) -> Vec<u8> {
     };
     let base = FactV1 { tenant: tenant.as_str(), first: fact.first.into(), last: fact.last.into(), body };
     if v6::is_needed_for(fact) || v7::is_needed_for(fact) {
-        let schema = if v7::is_needed_for(fact) { v7::SCHEMA } else { v6::SCHEMA };
         let (texts, named) = (FactV4::of(fact).unwrap_or_default(), FactV5::of(fact).unwrap_or_default());
-        return encode(schema, &(base, FactV3::of(fact), texts, FactV6::of(fact), named));
+        let start = (base, FactV3::of(fact), texts, FactV6::of(fact));
+        if v7::is_needed_for(fact) {
+            let repeats = fact.repeats.as_deref().map(RepeatsV6::of).unwrap_or_default();
+            return encode(v7::SCHEMA, &(start, repeats, named));
+        }
+        return encode(v6::SCHEMA, &(start, named));
     }
     if let Some(named) = FactV5::of(fact) {
         return encode(v5::SCHEMA, &(base, FactV3::of(fact), FactV4::of(fact).unwrap_or_default(), named));
@@ -297,12 +301,15 @@ pub fn encode_fact(tenant: &TenantId, fact: &Fact) -> Vec<u8> {
 pub fn decode_fact(value: &[u8]) -> Result<StoredFact, RecordError> {
     let mut since = None;
     let mut amended = None;
+    let mut repeats = RepeatsV6::default();
     let (FactV1 { tenant, first, last, body }, added, metadata) = match schema_of(value) {
         Some(schema @ (v6::SCHEMA | v7::SCHEMA)) => {
             let ((base, added, texts, of_v6), rest): ((_, FactV3<'_>, FactV4<'_>, FactV6<'_>), _) =
                 decode_start(schema, value)?;
             let mut metadata = texts.into_metadata()?;
-            since = decode_tail::<FactV5<'_>>(rest)?.add_to(&mut metadata)?;
+            let named: FactV5<'_>;
+            (repeats, named) = if schema == v7::SCHEMA { decode_tail(rest)? } else { (repeats, decode_tail(rest)?) };
+            since = named.add_to(&mut metadata)?;
             amended = Some(of_v6);
             (base, Some(added), metadata)
         }
@@ -338,6 +345,7 @@ pub fn decode_fact(value: &[u8]) -> Result<StoredFact, RecordError> {
         }
     };
     let mut fact = Fact { last: last.into(), is_remainder, ..Fact::new(body, first.into()) };
+    fact.note_repeats(repeats.read()?);
     if v7::is_needed_for(&fact) != (schema_of(value) == Some(v7::SCHEMA)) {
         return Err(RecordError::Name("kind of write"));
     }

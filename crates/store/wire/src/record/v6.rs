@@ -110,13 +110,30 @@ impl<'a> SignatureV6<'a> {
     }
 }
 
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct RepeatsV6<'a> {
+    #[serde(borrow)]
+    backdated: Option<SignatureV6<'a>>,
+    #[serde(borrow)]
+    resolved: Option<SignatureV6<'a>>,
+}
+
+impl<'a> RepeatsV6<'a> {
+    pub(super) fn of(Repeats { backdated, resolved }: &'a Repeats) -> Self {
+        Self { backdated: backdated.as_ref().map(SignatureV6::of), resolved: resolved.as_ref().map(SignatureV6::of) }
+    }
+
+    pub(super) fn read(self) -> Result<Repeats, RecordError> {
+        let [backdated, resolved] = [self.backdated, self.resolved].map(|one| one.map(SignatureV6::read).transpose());
+        Ok(Repeats { backdated: backdated?, resolved: resolved? })
+    }
+}
+
 /// Earlier releases never read the rows with this record, so it needs no newer format of the store.
 pub fn encode_repeats(repeats: &Repeats) -> Vec<u8> {
-    encode(SCHEMA, &[&repeats.backdated, &repeats.resolved].map(|repeat| repeat.as_ref().map(SignatureV6::of)))
+    encode(SCHEMA, &RepeatsV6::of(repeats))
 }
 
 pub fn decode_repeats(value: &[u8]) -> Result<Repeats, RecordError> {
-    let stored: [Option<SignatureV6<'_>>; 2] = decode(SCHEMA, value)?;
-    let [backdated, resolved] = stored.map(|repeat| repeat.map(SignatureV6::read).transpose());
-    Ok(Repeats { backdated: backdated?, resolved: resolved? })
+    decode::<RepeatsV6<'_>>(SCHEMA, value)?.read()
 }

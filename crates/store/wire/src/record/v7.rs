@@ -1,7 +1,7 @@
-//! Version 7 of facts and heads: with deletions of their own, remainders, refs that are opened without a status, or the start of a run.
+//! Version 7 of facts and heads: with deletions of their own, remainders, refs that are opened without a status, repeats, or the start of a run.
 //!
-//! A fact has the layout of version 6, and two more kinds of body. A head has the fields below between those of version 4 and those of
-//! version 5. All other records keep their bytes.
+//! A fact has the layout of version 6 with its repeats before the fields of version 5, and two more kinds of body.
+//! A head has the fields below between those of version 4 and those of version 5. All other records keep their bytes.
 
 use plimsoll_domain::projection::{Body, Fact, Gap, Place, RunStart};
 use plimsoll_domain::timestamp::UnixNanos;
@@ -17,7 +17,9 @@ pub const SCHEMA: u8 = 7;
 /// Whether a fact is written in this version, which releases up to protocol 23 cannot read.
 pub fn is_needed_for(fact: &Fact) -> bool {
     match &fact.body {
-        Body::Transition(transition) => fact.is_remainder || transition.opens_ref_without_status(),
+        Body::Transition(transition) => {
+            fact.is_remainder || fact.repeats.is_some() || transition.opens_ref_without_status()
+        }
         Body::Tombstone(_) => false,
         Body::Deletion(_) => true,
     }

@@ -18,6 +18,7 @@ use super::accepted_write;
 use super::artifact_path::ArtifactPath;
 use super::past::authorize_removed;
 use super::replication::{Replication, Written};
+use super::writes::author_named;
 use crate::http::access::Scope;
 use crate::http::app::App;
 use crate::http::documented_problems::OfListing;
@@ -104,7 +105,7 @@ parameters! {
         since: Option<UnixNanos> = time,
         /// Only artifacts that the API token with this name has deleted.
         #[param(value_type = Option<String>, min_length = 1, max_length = 256)]
-        author: Option<Author> = Author::parse,
+        author: Option<Author> = author_named,
     }
 }
 

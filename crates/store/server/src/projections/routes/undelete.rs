@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse as _, Response};
-use plimsoll_domain::id::Author;
 use plimsoll_domain::projection::Repair;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_storage::projection::{Undelete, Undeleted};
@@ -13,6 +12,7 @@ use plimsoll_wire::http::v1::{self, UndeleteOutcome, UndeleteRequest};
 use super::artifact_path::ArtifactPath;
 use super::replication::{Replication, Written};
 use super::retirement::retirement;
+use super::writes::author_named;
 use crate::http::access::Scope;
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::{NoQuery, from_json, path, read_whole, wanted_ack};
@@ -58,7 +58,7 @@ pub(super) async fn undelete_projection(
     let UndeleteRequest { since, author: deleted_by, dry_run: is_dry_run, .. } = from_json(&text)?;
     let time = |text: String| UnixNanos::from_rfc3339(&text).ok_or("must be a time, such as 2027-01-31T00:00:00Z");
     let since = since.map(time).transpose().map_err(|rule| invalid("since", rule))?;
-    let deleted_by = deleted_by.as_deref().map(Author::parse).transpose().map_err(|rule| invalid("author", rule))?;
+    let deleted_by = deleted_by.as_deref().map(author_named).transpose().map_err(|rule| invalid("author", rule))?;
 
     let replication = (!is_dry_run).then(|| Replication::begin(&plane, ack, Written::Repair));
     let projections = &plane.app.projections;

@@ -12,6 +12,7 @@ mod selection;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
+pub(super) use self::selection::author_named;
 use crate::http::mounted::Mounted;
 use crate::projections::plane::ProjectionPlane;
 

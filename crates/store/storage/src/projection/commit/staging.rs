@@ -250,7 +250,7 @@ impl Staging {
             .map(move |location: Result<FactLocation, ReadError>| Ok(self.fact_near(location?, &mut last_pack)?.fact))
     }
 
-    /// Those of them that a purge with this cutoff removes, or reduces if it may. All lie before the deletion, so the history after it is
+    /// Those of them that a purge with this cutoff removes, or reduces if it may, and the remainders that none has passed yet. All lie before the deletion, so the history after it is
     /// not read.
     pub(crate) fn purgeable_facts(
         &self,
@@ -262,7 +262,7 @@ impl Staging {
         let changes = move |fact: &Fact| match head.projection.purge_of(fact, until) {
             Purge::Keep => false,
             Purge::Remove => true,
-            Purge::Reduce => may_reduce && !fact.is_remainder,
+            Purge::Reduce => may_reduce,
         };
         self.facts_of(tenant, artifact, &head.history, head.purged_up_to)
             .take_while(move |fact| fact.as_ref().map_or(true, |fact| Some(fact.place()) <= floor))
@@ -446,10 +446,11 @@ impl Staging {
             rows.extend(self.reuse(tenant, &merged.fact, &lost)?);
         }
         let repeats = Repeats::between(known, arriving);
-        if !merged.conflict && !repeats.is_empty() {
+        // Until the store is upgraded, a fact cannot carry its repeats.
+        if !merged.conflict && !repeats.is_empty() && merged.fact.repeats.is_none() {
             let key = layout::repeats(tenant, &transition.artifact, &transition.id);
             let earlier = self.get(Table::Meta, &key)?.map(|row| v6::decode_repeats(&row)).transpose()?;
-            rows.push((key, v6::encode_repeats(&repeats.or(earlier.unwrap_or_default()))));
+            rows.push((key, v6::encode_repeats(&repeats.join(earlier.unwrap_or_default()))));
         }
         Ok(rows)
     }
