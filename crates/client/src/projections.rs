@@ -17,6 +17,7 @@ use crate::call::{Call, Client, decode, unexpected};
 use crate::endpoint::{projection_path, push_query};
 use crate::endpoint_choice::EndpointIndex;
 use crate::error::{Cause, Error, Outcome};
+use crate::post::Precondition;
 use crate::route::Route;
 use crate::transport::header_value;
 
@@ -210,9 +211,22 @@ impl Client {
     /// `not-projected` if there is nothing to retire, `projection-moved` if the artifact has another version. With
     /// [`Outcome::Unknown`] the delete may have been applied: read the artifact before you delete again.
     pub async fn delete(&self, artifact_id: &str, if_match: Option<&str>) -> Result<(), Error> {
+        let precondition = if_match.map_or(Precondition::Always, |token| Precondition::Token(token.to_owned()));
+        self.delete_if(artifact_id, &precondition).await
+    }
+
+    /// Like [`Client::delete`]. With [`Precondition::NotProjected`], it deletes an artifact only if all its statuses are undone.
+    ///
+    /// # Errors
+    /// As of [`Client::delete`].
+    pub async fn delete_if(&self, artifact_id: &str, precondition: &Precondition) -> Result<(), Error> {
         let path = projection_path(artifact_id).map_err(Error::unsent)?;
         let mut call = Call { method: Method::DELETE, repeat: Repeat::IfNotApplied, ..Call::get(path) };
-        if let Some(token) = if_match {
+        if *precondition == Precondition::NotProjected {
+            call.headers.insert(IF_NONE_MATCH, http::HeaderValue::from_static("*"));
+            call.repeat = Repeat::IdempotentHere;
+        }
+        if let Precondition::Token(token) = precondition {
             let value = header_value("the token", &format!("\"{token}\"")).map_err(Error::unsent)?;
             call.headers.insert(IF_MATCH, value);
             call.repeat = Repeat::IdempotentHere;

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use clap_complete::Shell;
-use plimsoll_client::{Client, RetryPolicy};
+use plimsoll_client::{Client, Precondition, RetryPolicy};
 use serde_json::json;
 
 use crate::arguments::{
@@ -173,8 +173,13 @@ pub(crate) async fn ask_artifacts(
             watch::watch(client, prefix.as_deref().unwrap_or_default(), from.clone(), printer).await
         }
         ArtifactsRequest::Explain { artifact_id } => explain::explain(client, artifact_id, printer).await,
-        ArtifactsRequest::Delete { artifact_ids, if_match, replication } => {
-            post::delete(&client.with_ack(replication.ack), artifact_ids, if_match.as_deref(), printer).await
+        ArtifactsRequest::Delete { artifact_ids, if_match, if_undone, replication } => {
+            let precondition = match if_match {
+                Some(version) => Precondition::Token(version.clone()),
+                None if *if_undone => Precondition::NotProjected,
+                None => Precondition::Always,
+            };
+            post::delete(&client.with_ack(replication.ack), artifact_ids, &precondition, printer).await
         }
         ArtifactsRequest::Undelete(arguments) => undelete::undelete(client, arguments, printer).await,
         ArtifactsRequest::Writes(command) => writes::run(client, command, printer).await,

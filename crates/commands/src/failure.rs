@@ -30,6 +30,8 @@ pub(crate) enum Failure {
         /// Why.
         detail: String,
     },
+    /// A repair has done what it can during a partition. Another command finishes it.
+    Partial { detail: String },
     /// An input was refused before it was sent.
     Input(Problem),
     /// What was asked for is not done, as it could do harm.
@@ -130,9 +132,11 @@ impl Failure {
             }
             Self::Lines(exit) => *exit,
             Self::Red { .. } | Self::Withdrawn { .. } | Self::Undoes { .. } | Self::Doubted { .. } => Exit::Conflict,
-            Self::Passing { .. } | Self::NotGreen { .. } | Self::NotReached { .. } | Self::Unreachable(_) => {
-                Exit::Transient
-            }
+            Self::Passing { .. }
+            | Self::Partial { .. }
+            | Self::NotGreen { .. }
+            | Self::NotReached { .. }
+            | Self::Unreachable(_) => Exit::Transient,
             Self::ClosedPipe => Exit::Done,
             Self::Other(_) => Exit::Other,
         }
@@ -155,6 +159,12 @@ impl Failure {
             }
             Self::Config { detail } => vec![detail.clone(), "See: plimsoll --help".to_owned()],
             Self::Input(problem) => vec![problem.detail.clone(), format!("problem: {}", problem.kind)],
+            Self::Partial { detail } => {
+                vec![
+                    detail.clone(),
+                    "Use that command. Repeating this one could also take back later corrections.".to_owned(),
+                ]
+            }
             Self::Passing { detail } => vec![detail.clone(), "This can be temporary: try again.".to_owned()],
             Self::Missing { detail }
             | Self::Refused { detail }
@@ -206,7 +216,7 @@ impl Failure {
                 }
             },
             Self::Config { detail } => own("config", "The configuration is invalid", detail.clone()),
-            Self::Passing { detail } => own("not-now", NOT_NOW, detail.clone()),
+            Self::Passing { detail } | Self::Partial { detail } => own("not-now", NOT_NOW, detail.clone()),
             Self::Input(problem) => json!(problem),
             Self::Refused { detail } => own("refused", "The command was rejected as unsafe", detail.clone()),
             Self::Incomplete { detail } => own("incomplete", "The repair has left something", detail.clone()),

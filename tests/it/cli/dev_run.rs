@@ -33,7 +33,17 @@ impl Regions {
 
     /// Runs a command against one node, as from inside the run.
     pub(super) fn run(&self, url: &str, arguments: &[&str]) -> Run {
-        let mut command = command(url, arguments);
+        self.finish(command(url, arguments))
+    }
+
+    /// The same with the output for people.
+    pub(super) fn in_words(&self, url: &str, arguments: &[&str]) -> Run {
+        let mut command = Command::new(binary());
+        command.args(arguments).env("PLIMSOLL_URL", url);
+        self.finish(command)
+    }
+
+    fn finish(&self, mut command: Command) -> Run {
         command.env("PLIMSOLL_TOKEN", DEV_TOKEN).env("PLIMSOLL_DEV_RUN", &self.name);
         finish(command, "")
     }

@@ -99,6 +99,9 @@ Examples:
         /// Delete the artifact only if it still has this version on the node. This makes a retry safe.
         #[arg(long, value_name = "VERSION")]
         if_match: Option<String>,
+        /// Delete only artifacts whose statuses are all undone. Those that have a status again are skipped.
+        #[arg(long, conflicts_with = "if_match")]
+        if_undone: bool,
         #[command(flatten)]
         replication: AckArguments,
     },

@@ -91,19 +91,26 @@ fn parse(text: &[u8]) -> Result<NewTransition, Problem> {
 pub(crate) async fn delete(
     client: &Client,
     artifact_ids: &[String],
-    if_match: Option<&str>,
+    precondition: &Precondition,
     printer: &mut Printer,
 ) -> Result<(), Failure> {
-    if if_match.is_some() && artifact_ids.len() > 1 {
+    if matches!(precondition, Precondition::Token(_)) && artifact_ids.len() > 1 {
         return Err(Failure::Config { detail: "--if-match needs a single artifact".to_owned() });
     }
     let mut deleted_before = None;
     for artifact_id in artifact_ids {
         let tried = format!("delete {artifact_id:?}");
-        match client.delete(artifact_id, if_match).await {
+        match client.delete_if(artifact_id, precondition).await {
             Ok(()) => {
                 printer.answer(&json!({"artifact_id": artifact_id, "retired": true}), || {
                     format!("deleted {artifact_id}")
+                })?;
+            }
+            Err(error)
+                if *precondition == Precondition::NotProjected && error.kind() == Some(Kind::ProjectionMoved) =>
+            {
+                printer.answer(&json!({"artifact_id": artifact_id, "retired": false}), || {
+                    format!("skipped {artifact_id}: it has a status")
                 })?;
             }
             // So a repeated command continues where it was interrupted.

@@ -44,8 +44,10 @@ fn an_undone_status_is_purged_and_its_retry_stays_undone() {
     }
     let advice = store.in_words("artifacts undo --author ci --yes").remarks;
     assert_has(&advice, "1 artifact without a status");
-    assert_has(&advice, "\n  plimsoll artifacts delete only-undone\n");
-    assert_eq!(store.run("artifacts delete only-undone").code, 0);
+    assert_has(&advice, "\n  plimsoll artifacts delete --if-undone only-undone\n");
+    let guarded = store.in_words("artifacts delete --if-undone build");
+    assert_eq!((guarded.code, &*guarded.answers), (0, "skipped build: it has a status\n"));
+    assert_eq!(store.run("artifacts delete --if-undone only-undone").code, 0);
     let repeated = store.in_words("artifacts delete only-undone build");
     assert_eq!((repeated.code, &*repeated.answers), (5, "deleted build\n"));
     wait_for_purge(&store);

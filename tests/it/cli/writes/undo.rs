@@ -189,7 +189,7 @@ fn during_a_partition_an_undo_does_its_work_and_names_the_missing_region() {
 }
 
 #[test]
-fn the_command_for_after_a_partition_takes_all_later_writes_of_the_author() {
+fn the_command_for_after_a_partition_takes_the_later_writes_of_the_other_side_and_names_those_of_this_side() {
     let dev = Regions::start();
     let [eu, _, ap] = &dev.urls;
     let write = |url: &str, artifact: &str| assert_eq!(dev.run(url, &["set", artifact, "wrong"]).code, 0);
@@ -197,15 +197,20 @@ fn the_command_for_after_a_partition_takes_all_later_writes_of_the_author() {
     write(eu, "job/near");
     let logged = dev.run(eu, &["artifacts", "log", "--artifact", "job/near"]).json();
     let author = logged["author"].as_str().unwrap();
-    let partial = dev.run(eu, &["artifacts", "undo", "--author", author, "--prefix", "job/", "--since", "2h", "--yes"]);
-    assert_eq!(partial.code, 3, "{partial:?}");
+    let partial =
+        dev.in_words(eu, &["artifacts", "undo", "--author", author, "--prefix", "job/", "--since", "2h", "--yes"]);
+    assert!(partial.code == 3 && !partial.remarks.contains("artifacts delete"), "{partial:?}");
     write(ap, "job/far");
-    write(eu, "job/still-running");
+    write(eu, "job/corrected");
     dev.order("heal");
-    let problem = partial.problem();
-    let (_, advice) = problem["detail"].as_str().unwrap().split_once("run: plimsoll ").unwrap();
-    assert_eq!(dev.run(eu, &Vec::from_iter(advice.split(' ').chain(["--yes"]))).json()["changed"], 2);
-    assert_eq!(dev.run(eu, &["list", "--prefix", "job/"]).answers, "");
+    let advice = partial.remarks.split_once("has them, run: plimsoll ").unwrap().1.lines().next().unwrap();
+    for _ in 0..2 {
+        let finished = dev.in_words(eu, &Vec::from_iter(advice.split(' ').chain(["--yes"])));
+        assert_eq!(finished.code, 0, "{finished:?}");
+        assert_has(&finished.remarks, "plimsoll artifacts delete --if-undone job/far job/near\n");
+        assert_has(&finished.remarks, "has spared 1 later write");
+    }
+    assert_eq!(dev.run(eu, &["list", "--prefix", "job/"]).json()["artifact_id"], "job/corrected");
 }
 
 #[test]

@@ -62,11 +62,12 @@ impl Report<'_> {
         // A reader that has left, as `head` does, must not turn a failure into exit code 0.
         let Some(gap) = self.gap() else { return self.check_finished().and(printed) };
         let command = self.action.command(self.selection);
-        let detail = match self.mode {
-            Mode::DryRun => format!("the count may be incomplete: {gap}"),
-            Mode::Apply => format!("the work may be incomplete: {gap}. Once it has them, run: {command}"),
-        };
-        Err(Failure::Passing { detail })
+        Err(match self.mode {
+            Mode::DryRun => Failure::Passing { detail: format!("the count may be incomplete: {gap}") },
+            Mode::Apply => Failure::Partial {
+                detail: format!("the work may be incomplete: {gap}. Once it has them, run: {command}"),
+            },
+        })
     }
 
     fn check_finished(&self) -> Result<(), Failure> {
@@ -104,6 +105,9 @@ impl Report<'_> {
         }
         if !remainders.is_empty() {
             let heading = match self.action {
+                Action::Undo if self.repair.unfinished == 0 => {
+                    "These statuses stay, because other writes have them too:"
+                }
                 Action::Undo => "These effects cannot be undone:",
                 Action::Redo => "These are not redone:",
                 Action::Erase { .. } => "The text stays in these artifacts:",
@@ -178,10 +182,11 @@ pub(super) fn advise_deletion(artifact_ids: &BTreeSet<String>, printer: &mut Pri
     }
     let artifacts = counted(artifact_ids.len() as u64, "artifact");
     let mut lines = Lines::from(format!(
-        "The undo has left {artifacts} without a status. Their writes stay stored until you delete them:"
+        "The undo has left {artifacts} without a status. The writes stay stored for a redo. Once you need none, have them purged:"
     ));
+    let guarded = |ids| command_to_retire(ids).replacen(" delete ", " delete --if-undone ", 1);
     let ids = Vec::from_iter(artifact_ids);
-    lines.extend(ids.chunks(DELETIONS_IN_COMMAND_MAX).map(|ids| format!("  {}", command_to_retire(ids))));
+    lines.extend(ids.chunks(DELETIONS_IN_COMMAND_MAX).map(|ids| format!("  {}", guarded(ids))));
     printer.remark(lines);
 }
 

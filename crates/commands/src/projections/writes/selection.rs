@@ -83,9 +83,9 @@ impl Selection {
         Self { until: Some(self.until.map_or(time, |until| until.min(time))), ..self.clone() }
     }
 
-    /// Whether it selects only the writes of one job, whenever they were made.
-    pub(super) const fn names_a_job(&self) -> bool {
-        self.author.is_some() || self.transition.is_some()
+    /// The same without `--except-after`, if it has that and an author.
+    pub(super) fn without_exception(&self) -> Option<Self> {
+        (self.except_after.is_some() && self.author.is_some()).then(|| Self { except_after: None, ..self.clone() })
     }
 
     /// The same without the writes that some nodes accept after a time. A node of an earlier release names none, and then all count.
