@@ -5,17 +5,19 @@
 //! with more refs and more history than its head holds, and one that was retired; `answers.json` is what it answered. Each file
 //! stands without the zeroes it ends in; `lengths` tells how long it was, and names empty folders with a dash. `ledger-1-<engine>` is the
 //! first format of the ledger, as a node alone wrote it: directives of both lengths, one of them retired, and pull requests in each state.
-//! `queues-1-fjall` was written by 0.1.3: a queue with a skipped, a green, a flaky and a red commit.
+//! `queues-1-fjall` was written by 0.1.3: a queue with a skipped, a green, a flaky and a red commit. `format-8-redb` was written by 0.1.9:
+//! repeated statuses, an undone and an erased transition, a deleted artifact, and one that was deleted twice, with the second deletion undone.
 
 use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};
 use std::path::{Path, PathBuf};
 
+use plimsoll_domain::projection::Token;
 use plimsoll_tests::machine::command;
 use plimsoll_tests::node::{Node, Start};
 use plimsoll_tests::trunk::Trunk;
 use plimsoll_tests::{root, trace};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 fn golden(name: &str) -> PathBuf {
     root().join("tests/golden/data-directory").join(name)
@@ -58,6 +60,18 @@ fn as_released(mut projection: Value) -> Value {
     projection
 }
 
+/// Checks a projection against the answer of an earlier release. The digest of its version is the same unless its status is repeated.
+fn assert_as_released(node: &Node, artifact: &str, answer: &Value) {
+    let path = format!("/projections/{}", artifact.replace('/', "%2F"));
+    let mut now = as_released(node.get(&path).json());
+    let history = node.get(&format!("{path}/transitions?limit=2")).json();
+    let is_repeated = history["items"][0]["status"] == history["items"][1]["status"];
+    let [version, released] = [&now, answer].map(|of| Token::parse(of["committed_version"].as_str().unwrap()).unwrap());
+    assert_eq!((version.stamp, version.digest != released.digest), (released.stamp, is_repeated), "{artifact}");
+    now["committed_version"] = answer["committed_version"].clone();
+    assert_eq!(now, *answer, "{artifact}");
+}
+
 /// `plimsoll migrate` of 0.1.2 has brought `format-1-redb` to format 4, which leaves the old records in place. `answer.json` is from
 /// that release too.
 #[test]
@@ -66,7 +80,7 @@ fn a_directory_migrated_by_a_release_is_intact_and_writable() {
     lay_out(name, data.path());
     let answer: Value = serde_json::from_slice(&fs::read(golden(name).join("answer.json")).unwrap()).unwrap();
     let node = Start::on(data.path()).start().unwrap();
-    assert_eq!(as_released(node.get("/projections/submitqueue%2Fmisc").json()), answer);
+    assert_as_released(&node, "submitqueue/misc", &answer);
     let trace = trace::real();
     assert_eq!(node.post(&trace[99]).status, 200, "a retry is recognised");
     assert_eq!(node.post(&trace[100]).status, 201);
@@ -82,8 +96,7 @@ fn format_4_is_whole_and_goes_on(engine: &str) {
         let node = Start::on(data.path()).start().unwrap();
         assert_eq!(readiness(&node), (200, String::new()));
         for (artifact, answer) in &answers {
-            let now = node.get(&format!("/projections/{}", artifact.replace('/', "%2F"))).json();
-            assert_eq!(as_released(now), *answer, "{artifact}, start {start}");
+            assert_as_released(&node, artifact, answer);
         }
         assert_eq!(node.get("/projections/retired").status, 404);
         assert_eq!(node.post(&trace[99]).status, 200, "it is known");
@@ -105,6 +118,30 @@ fn format_4_under_redb_is_intact_and_writable() {
 #[test]
 fn format_4_under_sled_is_intact_and_writable() {
     format_4_is_whole_and_goes_on("sled");
+}
+
+#[test]
+fn format_8_changes_only_in_the_ages_of_repeated_statuses_and_keeps_its_repairs() {
+    let (name, data) = ("format-8-redb", tempfile::tempdir().unwrap());
+    lay_out(name, data.path());
+    let answers = fs::read(golden(name).join("answers.json")).unwrap();
+    let mut answers: BTreeMap<String, Value> = serde_json::from_slice(&answers).unwrap();
+    let mut released = answers.remove("repeated").unwrap();
+    let node = Start::on(data.path()).start().unwrap();
+    for (artifact, answer) in &answers {
+        assert_eq!(node.get(&format!("/projections/{artifact}")).json(), *answer);
+    }
+    assert_eq!(node.get("/projections/deleted").status, 404);
+    let repeated = node.get("/projections/repeated").json();
+    assert_ne!(repeated["committed_version"], released["committed_version"]);
+    released["committed_version"] = repeated["committed_version"].clone();
+    released["since"] = "2026-03-03T00:00:00.000000000+00:00".into();
+    assert_eq!(repeated, released);
+
+    let redo = json!({"selection": {"transition_id": "c-3"}}).to_string();
+    let redone = node.send("POST", "/writes/redo", &[("content-type", "application/json")], redo.as_bytes());
+    assert_eq!(redone.json()["changed"], 1);
+    assert_eq!(node.get("/projections/changed").json()["status"], "bad");
 }
 
 #[test]

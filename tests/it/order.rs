@@ -199,10 +199,10 @@ fn a_callback_is_checked_like_any_resolved_ref() {
         (opening("in_review", &[resolved("a", 1)]), 409, "transition-conflict"),
         (callback("t-1", &[resolved("a", 1), resolved("b", 2)]), 409, "transition-conflict"),
         (callback("c-2", &[]), 422, "invalid-field"),
-        (callback("c-2", &[resolved("a", 1), pending("new")]), 422, "invalid-field"),
     ] {
         assert_eq!(refusal(&node.post(&body)), (status, problem.into()), "{body}");
     }
+    assert_eq!(node.post(&callback("c-2", &[resolved("a", 1), pending("new")])).status, 201, "it may open a ref too");
 }
 
 #[test]

@@ -125,10 +125,20 @@ pub(crate) fn node_with_reused_id(folder: &Path) -> Node {
     Start::on(&data).start().unwrap()
 }
 
-/// `PLIMSOLL_GOLDEN=write` writes the backup, and what its node answered, only if it is missing.
 #[test]
 fn golden_backup_of_format_5_is_restored() {
-    let golden = root().join("tests/golden/backup/format-5");
+    golden_backup_is_restored(5);
+}
+
+/// It has each deletion as a write of its own.
+#[test]
+fn golden_backup_of_format_6_is_restored() {
+    golden_backup_is_restored(6);
+}
+
+/// `PLIMSOLL_GOLDEN=write` writes the backup, and what its node answered, only if it is missing.
+fn golden_backup_is_restored(format: u32) {
+    let golden = root().join(format!("tests/golden/backup/format-{format}"));
     let answer = golden.with_extension("json");
     let folder = tempfile::tempdir().unwrap();
     let versions = |node: &Node| {
@@ -142,7 +152,7 @@ fn golden_backup_of_format_5_is_restored() {
         succeeds(&operate(&node.url, &["backup", text(&golden)]));
         fs::write(&answer, format!("{:#}\n", versions(&node))).unwrap();
     }
-    assert_eq!(format_of(&golden), 5);
+    assert_eq!(format_of(&golden), format);
     let copy = restored(&golden, &folder.path().join("copy"), &[]);
     assert_eq!(versions(&copy), serde_json::from_slice::<Value>(&fs::read(answer).unwrap()).unwrap());
     assert_repaired(&copy);

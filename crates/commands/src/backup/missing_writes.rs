@@ -228,7 +228,7 @@ impl<'a> Search<'a> {
 struct Received {
     /// The time of each fact's last stamp, which only grows.
     changed_at: BTreeMap<FactKey, UnixNanos>,
-    /// The time of each artifact's latest deletion, by the key of its tombstone.
+    /// The time of each artifact's latest deletion that is not undone, by the key of its tombstone.
     deleted_at: BTreeMap<FactKey, UnixNanos>,
     /// Of the few transitions that have any.
     amendments: BTreeMap<FactKey, Amendments>,
@@ -240,7 +240,7 @@ impl Received {
         self.changed_at.insert(key, fact.last.time);
         if fact.transition().is_none() {
             let latest = self.deleted_at.entry(FactKey::of_tombstone(&stored.tenant, fact.artifact())).or_default();
-            *latest = fact.first.time.max(*latest);
+            *latest = fact.deleted_at().map_or(*latest, |deletion| deletion.time.max(*latest));
         } else if !fact.amendments.is_empty() {
             self.amendments.insert(key, fact.amendments.clone());
         }

@@ -41,17 +41,16 @@ async fn an_earlier_retirement_is_no_copy_of_a_later_one() {
     let artifact = ArtifactId::parse("a").unwrap();
     let post_and_retire = async |id| {
         members[0].post("a", id).await;
-        members[0].projections.retire(&tenant(), artifact.clone(), Expectation::Any, author()).await.unwrap();
+        let deleted = members[0].projections.retire(&tenant(), artifact.clone(), Expectation::Any, author()).await;
+        [deleted.unwrap().deletion_key(&tenant(), &artifact)]
     };
-    let deletion = members[0].projections.retirement(&tenant(), &artifact).await.unwrap().unwrap().tombstone;
-    let key = [FactKey::of(&tenant(), &deletion)];
-    let regions = async |time_max| members[0].cluster.replicated_facts(&key, Ack::Regions(2), time_max).await.unwrap();
-    post_and_retire("t-1").await;
-    assert_eq!(regions(LONG).await, [2]);
+    let regions = async |key: [FactKey; 1], time_max| {
+        members[0].cluster.replicated_facts(&key, Ack::Regions(2), time_max).await.unwrap()
+    };
+    assert_eq!(regions(post_and_retire("t-1").await, LONG).await, [2]);
     // The other refuses the second retirement for now, as its stamp is from the future.
     members[0].set_time_ahead(20_000);
-    post_and_retire("t-2").await;
-    assert_eq!(regions(SHORT).await, [1]);
+    assert_eq!(regions(post_and_retire("t-2").await, SHORT).await, [1]);
     for member in members {
         member.stop().await;
     }

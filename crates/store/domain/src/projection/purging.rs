@@ -1,9 +1,9 @@
-//! Purging: the garbage collection of a retired artifact's transitions.
+//! Purging: the removal of a deleted artifact's transitions.
 //!
 //! A deletion stays for ever, so hidden transitions stay hidden even if an offline node or an old backup brings them back. Each node
-//! deletes the hidden transitions by itself, once the artifact has been retired for twice the retention.
+//! removes the hidden transitions by itself, once the artifact has been deleted for twice the retention.
 //!
-//! The delay is for retries. Up to one retention after the retirement, a client may repeat a transition at a partitioned node that knows
+//! The delay is for retries. Up to one retention after the deletion, a client may repeat a transition at a partitioned node that knows
 //! neither, and that node gives it a new stamp. If the others learn of it within another retention, they still have the original: they
 //! merge the retry into it, and it stays hidden.
 //!
@@ -108,13 +108,14 @@ impl PurgeCheck {
 
     /// Takes the next fact after the deletion, in the order of places.
     pub fn offer(&mut self, fact: &Fact) {
-        let is_in_time = |then: Timestamp| then.time.since(self.deletion.time) < self.retention.saturating_mul(2);
+        let is_in_time = |then: UnixNanos| then.since(self.deletion.time) < self.retention.saturating_mul(2);
+        // No later fact was accepted before this place.
+        self.was_due_earlier |= !self.has_come_back && !is_in_time(fact.place().time());
         if let Some(next) = fact.deleted_at().filter(|next| *next > self.deletion) {
-            self.was_due_earlier |= !self.has_come_back && !is_in_time(next);
             (self.deletion, self.has_come_back) = (next, false);
         } else if fact.posted_status().is_some() && !fact.is_undone() {
             let counts_from = fact.amendments.undo_mark().map_or(fact.first, |redo| redo.signature.stamp);
-            self.has_come_back |= is_in_time(counts_from);
+            self.has_come_back |= is_in_time(counts_from.time);
         }
     }
 

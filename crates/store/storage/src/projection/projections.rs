@@ -60,7 +60,8 @@ pub struct Projections {
     queue: mpsc::UnboundedSender<Request>,
     admission: Arc<Admission>,
     identity: StoredIdentity,
-    format: Format,
+    /// The format when the store was opened.
+    pub(super) format: Format,
     wall_clock: WallClock,
     drift_max: Duration,
     pub(crate) stamps_ahead_max: Duration,

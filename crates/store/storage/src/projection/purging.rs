@@ -1,7 +1,7 @@
 //! Purges retired artifacts: their deletions stay, and the transitions that those have hidden for long enough are removed or reduced.
 //!
 //! The rule is [`Projection::purge_of`](plimsoll_domain::projection::Projection::purge_of). Each store purges by itself, and ignores purged
-//! transitions that a peer sends back. If a tombstone arrives after the purge that was due for it, the writer purges its artifact.
+//! transitions that a peer sends back. If a deletion arrives after the purge that was due for it, the writer purges its artifact.
 
 use std::sync::atomic::Ordering;
 
@@ -30,7 +30,7 @@ impl Projections {
         self.shared.purged_transitions.load(Ordering::Relaxed)
     }
 
-    /// Whether, since the last call, a tombstone has arrived that the latest purge would have covered. That purge has to be repeated.
+    /// Whether, since the last call, a deletion has arrived that the latest purge would have covered. That purge has to be repeated.
     pub fn take_late_tombstone(&self) -> bool {
         self.shared.has_late_tombstone.swap(false, Ordering::SeqCst)
     }
@@ -47,10 +47,11 @@ impl Projections {
             let (Some(first), Some(last)) = (artifacts.first(), artifacts.last()) else { return Ok(()) };
             let first = first.clone();
             let last = last.clone();
-            let before = self.purged_transitions();
+            let progress = || self.shared.purge_progress.load(Ordering::Relaxed);
+            let before = progress();
             self.write_durably(Work::Purge(until, artifacts)).await?;
             // The writer may not have come to the end of the first. Those that it cannot purge are passed over.
-            from = if self.purged_transitions() > before { first } else { [last.as_slice(), &[0]].concat() };
+            from = if progress() > before { first } else { [last.as_slice(), &[0]].concat() };
         }
     }
 

@@ -91,6 +91,8 @@ pub(crate) struct Shared {
     pub(crate) own_replacements_up_to: AtomicU64,
     /// Transitions purged since the store was opened.
     pub(crate) purged_transitions: AtomicU64,
+    /// The same with the remainders that purges have passed.
+    pub(crate) purge_progress: AtomicU64,
     /// The sequence of the latest fact with an erasure since the store was opened.
     pub(crate) last_erasure: AtomicU64,
     /// The cut-off of the latest purge, in nanoseconds since 1970.
@@ -140,6 +142,7 @@ impl Shared {
             own_facts_up_to: AtomicU64::new(durable),
             own_replacements_up_to: AtomicU64::new(durable),
             purged_transitions: AtomicU64::new(0),
+            purge_progress: AtomicU64::new(0),
             last_erasure: AtomicU64::new(0),
             purged_until: AtomicU64::new(0),
             has_late_tombstone: AtomicBool::new(false),

@@ -13,7 +13,9 @@ use std::time::Duration;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::record::v7::{self, StoredUpgrade};
 
+use crate::engine::Table;
 use crate::error::{ReadError, WriteError};
+use crate::format::Format;
 use crate::projection::commit::request::Work;
 use crate::projection::layout;
 use crate::projection::projections::Projections;
@@ -75,7 +77,11 @@ impl Projections {
         }
     }
 
+    /// A store that was opened in an earlier format has all its heads ahead until the row is there. After a failed sync, it is missing for a while.
     fn stored_upgrade(&self) -> Result<StoredUpgrade, ReadError> {
-        layout::read_meta(&*self.engine, layout::UPGRADE, v7::decode_upgrade)
+        match self.engine.get(Table::Meta, layout::UPGRADE)? {
+            Some(row) => Ok(v7::decode_upgrade(&row)?),
+            None => Ok(StoredUpgrade { next_head: (self.format != Format::CURRENT).then(Vec::new), corrected: None }),
+        }
     }
 }

@@ -125,6 +125,9 @@ async fn an_old_deletion_can_be_undone_if_its_artifact_came_back_in_time() {
     store.accept(draft("a", "t-2", "again")).await;
     store.pass(3 * RETENTION.as_secs());
     store.projections.purge(store.moment()).await.unwrap();
+    let mut redo_with_a_member_down = store.job(Repair::Redo, by("ci"));
+    redo_with_a_member_down.order.is_current = false;
+    store.run(&redo_with_a_member_down).await;
     assert_eq!(store.repair(Repair::Undo, Selection { is_only_deletions: true, ..by("ann") }).await.changed, 1);
     assert!(store.whole("a").await.unwrap().metadata.title.is_some());
 }
@@ -140,4 +143,23 @@ async fn a_post_without_a_status_opens_a_ref_that_a_callback_resolves() {
     store.accept(draft("a", "t", "new")).await;
     let refs = store.whole("a").await.unwrap().refs;
     assert_eq!(Vec::from_iter(refs.iter().map(|one| one.resolution.as_ref().unwrap().number)), [1, 2]);
+}
+
+#[tokio::test]
+async fn undone_posts_without_a_status_can_be_deleted_and_purged() {
+    let store = node(1);
+    store.accept(titled(Draft { status: None, ..draft("a", "t", "") }, "hunter2")).await;
+    let job = store.job(Repair::Undo, by("ci"));
+    assert_eq!(store.projections.repair(&store.tenant, &job, 0).await.unwrap().left_without_status, [artifact("a")]);
+    store.delete_as("ann").await;
+    assert!(!store.hidden_ids().await.0, "it is not purged yet");
+    store.pass(1);
+    store.projections.purge(store.moment()).await.unwrap();
+    assert!(!format!("{:?}", store.all().await).contains("hunter2"));
+
+    let joined_later = node(2);
+    joined_later.fetch(&store).await;
+    joined_later.projections.purge(store.moment()).await.unwrap();
+    let head = joined_later.projections.head(&store.tenant, &artifact("a")).unwrap().unwrap();
+    assert_eq!(head.purged_up_to, head.projection.floor(), "later purges do not read the remainder again");
 }

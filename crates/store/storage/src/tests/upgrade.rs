@@ -10,6 +10,7 @@ use super::repairs::{by, deletion_of};
 use super::*;
 use crate::engine::{Direction, KeyRange, Table};
 use crate::format::{self, CURRENT, OLDEST, PREVIOUS};
+use crate::projection::commit::request::Work;
 use crate::projection::{Remainder, Series, Undeleted};
 
 /// A store in the previous format, and the switch that says that all members are upgraded.
@@ -104,7 +105,7 @@ async fn an_upgrade_that_writes_and_a_crash_interrupt_counts_each_fact_once() {
     let series = Series::default();
     store.projections.enqueue(&store.tenant, &author(), posts.collect(), &series).await.unwrap().outcomes().await;
     all_are_upgraded.store(true, Ordering::SeqCst);
-    store.projections.write_durably(crate::projection::commit::request::Work::Upgrade).await.unwrap();
+    store.projections.write_durably(Work::Upgrade).await.unwrap();
     for name in ["a-000", "a-599"] {
         store.retire(name).await;
         store.undelete(name).await;
@@ -145,4 +146,20 @@ async fn a_tombstone_keeps_its_meaning_beside_later_deletions() {
     let step = store.repair(Repair::Undo, deletion_of("a")).await;
     assert_eq!((step.changed, step.remainders), (2, vec![(artifact("a"), Remainder::EarlierDeletion)]));
     assert_eq!(store.whole("a").await.unwrap().refs.len(), 2, "the first deletion applies again");
+}
+
+#[tokio::test]
+async fn a_step_of_the_upgrade_ends_with_the_budget_of_its_group() {
+    let engine = Memory::new();
+    let (store, _) = previous(&engine);
+    for (at, name) in ["a", "a", "b", "b"].into_iter().enumerate() {
+        store.accept(draft(name, &at.to_string(), "up")).await;
+    }
+    store.close();
+    let store = Fixture::with(Arc::new(engine), |options| options.group_writes_max = 1);
+    store.projections.allow_upgrade_if(|| true);
+    store.projections.write_durably(Work::Upgrade).await.unwrap();
+    for (name, is_corrected) in [("a", true), ("b", false)] {
+        assert_eq!(store.whole(name).await.unwrap().winner.run_start.is_some(), is_corrected);
+    }
 }

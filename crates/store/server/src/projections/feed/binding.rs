@@ -68,6 +68,13 @@ pub(crate) struct BoundPosition {
     binding: String,
 }
 
+impl BoundPosition {
+    /// Whether a member gave it while another one ran a release before 0.2.0.
+    pub(crate) const fn is_from_before_upgrade(&self) -> bool {
+        self.binding.is_empty()
+    }
+}
+
 impl FromStr for BoundPosition {
     type Err = NotABookmark;
 

@@ -95,6 +95,14 @@ impl ReaderProgress {
         Ok(Self { position, seen, next, seen_elsewhere, corrected, binding: None, is_bound: false })
     }
 
+    /// For a position from before the upgrade of the cluster. Any age may have been corrected since, and a member that has joined later cannot
+    /// tell which. So a reader from another member gets every artifact once.
+    pub(crate) fn after_upgrade(app: &App, bookmark: &Bookmark) -> Result<Self, ApiError> {
+        let reader = Self::after(app, bookmark)?;
+        let starts_over = app.projections.is_upgraded() && bookmark.position.node != reader.position.node;
+        Ok(if starts_over { Self::since(app, UnixNanos::default()) } else { reader })
+    }
+
     /// Makes the reader's positions valid only for readers that see the same artifacts.
     pub(crate) fn bound_to(self, app: &App, binding: Binding) -> Self {
         Self { binding: Some(binding), is_bound: binding::is_known_to_all(app), ..self }

@@ -73,6 +73,7 @@ pub(super) async fn get_changes(
     let binding = Binding::of(&reader, &prefix);
     let Reader { caller, readable } = reader;
     let progress = match position(&headers, &resumption)? {
+        Some(position) if position.is_from_before_upgrade() => ReaderProgress::after_upgrade(&app, &position.bookmark)?,
         Some(position) => ReaderProgress::after(&app, binding.check(&position)?)?,
         None => ReaderProgress::now(&app),
     };
