@@ -203,14 +203,15 @@ impl Question<'_> {
 /// limit here.
 pub fn fast_path(app: &App, uri: &Uri, headers: &HeaderMap) -> Option<Response> {
     let segment = uri.path().strip_prefix("/projections/")?.strip_suffix("/cursor")?;
+    // `respond` refuses a malformed `If-None-Match`, but does not read a second line of it if the first one matches.
+    let has_several_lines = headers.get_all(header::IF_NONE_MATCH).iter().nth(1).is_some();
     // With one more segment it is another route.
-    if segment.contains('/') || uri.query().is_some() || headers.contains_key(PREFER) {
+    if segment.contains('/') || uri.query().is_some() || headers.contains_key(PREFER) || has_several_lines {
         return None;
     }
     let artifact = ArtifactId::parse(&*segment_text(segment)?).ok()?;
     let ArtifactReader(Reader { caller, .. }, artifact) =
         ArtifactReader::authorize(app, headers, RateLimit::Later, || Ok(artifact)).ok()?;
-    check_none_match(headers).ok()?;
     let entry = app.projections.cached_version(&caller.tenant, &artifact)?;
     let question = Question { app, caller, artifact, contains: None, headers, deadline: None };
     let response = question.respond(Some(entry)).ok()?.or_else(Unmet::answer).ok()?;

@@ -196,5 +196,6 @@ async fn a_cursor_with_if_none_match_skips_the_router_unless_it_waits_or_is_refu
         assert_eq!(node.send(poll(version)).await.status, status, "{version}");
     }
     assert_eq!(fast(poll("not quoted")), None);
+    assert_eq!(fast(poll(&current).header("if-none-match", "not quoted")), None);
     assert_eq!(fast(poll(&current).header("prefer", "wait=1")), None);
 }
