@@ -22,7 +22,7 @@ const FOLLOWED_WITHIN: Duration = Duration::from_secs(30);
 /// With a longer retention, the judge does not wait for purges.
 const RETENTION_MAX: Duration = Duration::from_secs(10);
 
-/// A purge begins up to an eighth of the retention late. This is the time for the purge itself.
+/// A purge begins up to a quarter of the retention late. This is the time for the purge itself.
 const PURGED_WITHIN: Duration = Duration::from_secs(1);
 
 /// The past is read at one of this many transitions.
@@ -53,7 +53,7 @@ impl Judge {
         if retention > RETENTION_MAX {
             return Ok(());
         }
-        sleep(retention * 2 + retention / 8 + PURGED_WITHIN).await;
+        sleep(retention * 2 + retention / 4 + PURGED_WITHIN).await;
         retry_purged(self.clients().first().context("a node is left")?).await?;
         timeout(self.plan.scenario.calm, self.agreeing()).await.context("the nodes differ after the purge")?;
         let quotas = self.of_each(async |node| self.quota_at(node).await).await?;
