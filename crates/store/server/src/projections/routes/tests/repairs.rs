@@ -232,10 +232,10 @@ async fn the_advice_for_a_status_leads_to_its_purge() {
     };
     write(&node, ALL, "t-1", json!({"status": "early"})).await;
     assert!(advice("early").await.contains("delete the artifact"));
-    assert!(node.send(Call::new(Method::DELETE, "/projections/spec").token(ALL)).await.status < 300);
+    assert!(node.send(Call::new(Method::DELETE, "/projections/spec").token(ALL)).await.status.is_success());
     assert!(advice("early").await.contains("wait for its purge"));
     let late = json!({"artifact_id": "spec", "transition_id": "t-2", "status": "late", "produced_refs": [], "occurred_at": "2020-01-01T00:00:00Z"});
-    assert!(node.send(post(&late)).await.status < 300);
+    assert!(node.send(post(&late)).await.status.is_success());
     assert!(advice("late").await.contains("undo this transition"));
     step(&node, "undo", json!({"selection": {"transition_id": "t-2"}})).await;
     assert!(advice("late").await.contains("wait for its purge"));
