@@ -91,7 +91,8 @@ fn repair_mistakes(node: &Node) {
     repair(node, "undo", of_transition("bad"));
     repair(node, "undo", of_transition("good"));
     repair(node, "redo", of_transition("good"));
-    undo_deletion(node, "twice");
+    let second = node.get("/projections/twice/transitions?retired=true").json()["retirement"]["retired_at"].take();
+    repair(node, "undo", json!({"selection": {"artifact_id": "twice", "deletions": true, "since": second}}));
 }
 
 #[track_caller]
