@@ -210,7 +210,7 @@ fn the_command_for_after_a_partition_takes_the_later_writes_of_the_other_side_an
         assert_has(&finished.remarks, "plimsoll artifacts delete --if-undone job/far job/near\n");
         assert_has(&finished.remarks, "has spared 1 later write");
     }
-    assert_eq!(dev.run(eu, &["list", "--prefix", "job/"]).json()["artifact_id"], "job/corrected");
+    assert_eq!(dev.run(eu, &["list", "--prefix", "job/", "--all"]).json()["artifact_id"], "job/corrected");
 }
 
 #[test]

@@ -1,12 +1,11 @@
 //! Finds the copies that `track` has made of selected writes, when it gave a moved document the values of its former name.
 //!
 //! A copy does not name its original. It is taken for the copy of an earlier write with the same value, if the artifact of that write is
-//! one that `track` has posted to, and is removed or deleted now, as a former name is.
+//! a tracked document that was removed or deleted, as a former name is.
 
 use std::collections::BTreeMap;
 
 use plimsoll_client::wire::http::v1::{LoggedWrite, ProducedRef, Remainder, RemainderReason, WriteSelection};
-use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{Client, Error, WriteOrder};
 use plimsoll_domain::command_ids;
 use plimsoll_domain::projection::{Field, REMOVED, SoughtText};
@@ -104,17 +103,15 @@ async fn copies_by_value(
     Ok(copies)
 }
 
+/// The artifact's own status does not tell, because one that was set by hand can be later than the move.
 async fn may_be_former_name(client: &Client, artifact_id: &str) -> Result<bool, Error> {
-    match client.projection(artifact_id).await {
-        Ok(projection) if projection.status != REMOVED => return Ok(false),
-        Err(error) if error.kind() != Some(Kind::NotProjected) => return Err(error),
-        _ => {}
-    }
     let mut of_artifact = WriteSelection::default();
     of_artifact.artifact_id = Some(artifact_id.to_owned());
     let mut log = client.writes(&of_artifact, WriteOrder::OldestFirst);
     while let Some(writes) = log.next_page().await? {
-        if writes.iter().filter_map(|write| write.transition_id.as_deref()).any(command_ids::is_of_track) {
+        let mut tracked =
+            writes.iter().filter(|write| write.transition_id.as_deref().is_some_and(command_ids::is_of_track));
+        if tracked.any(|write| write.hidden || write.status.as_deref() == Some(REMOVED)) {
             return Ok(true);
         }
     }
