@@ -72,7 +72,8 @@ fn post_says_that_a_late_transition_is_superseded_and_reads_show_both_times_and_
         "2026-02-01T00:00:00Z  approved          by ci  t-2",
         "2026-01-01T00:00:00Z  in_review, with acme/web (pending)  by ci  t-1",
     ];
-    assert_eq!(lines[1..], earlier);
+    let before_note = lines[1..].iter().map(|line| line.split_once("  (posted at 20").unwrap().0);
+    assert_eq!(Vec::from_iter(before_note), earlier);
     let got = in_words(&node, &["get", "spec"], "").answers;
     assert!(got.contains(&format!("t-2\nauthor      ci\nsince       {FEBRUARY}\n")), "{got}");
     let explained = in_words(&node, &["artifacts", "explain", "spec"], "").answers;

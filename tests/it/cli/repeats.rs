@@ -34,9 +34,10 @@ fn a_repeat_of_each_value_wins_against_an_earlier_write_across_a_partition() {
     set(&dev, eu, &ours);
     assert_eq!(dev.order("heal")["equal"], true);
     let after = dev.run(ap, &["get", "spec"]).json();
-    for field in ["status", "since", "title", "url", "attributes", "removed_refs"] {
+    for field in ["status", "title", "url", "attributes", "removed_refs"] {
         assert_eq!(after[field], before[field], "{field}");
     }
+    assert!(after["since"].as_str() > before["since"].as_str(), "another status has come between");
 }
 
 #[test]

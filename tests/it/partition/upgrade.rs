@@ -43,6 +43,7 @@ fn check_posts_and_repairs(cluster: &Cluster, number: u8, id: &str) {
 
 /// Repeats a status, links a pull request, deletes and repairs at one node. The names of the artifacts begin with the round.
 fn write_round(cluster: &Cluster, number: u8, round: usize) {
+    cluster.ready();
     until("it accepts a post", || run(cluster, number, &["set", &format!("{round}/linked"), "draft"]).code == 0);
     for line in [
         "set {}/linked --pull-request https://github.com/acme/web/pull/7",

@@ -13,6 +13,7 @@ use plimsoll_client::{Client, Error, HistoryQuery, PageQuery, UnixNanos, WriteOr
 use plimsoll_conventions::tracking::{
     Erased, History, MarkTransition, MetadataTransition, RefTransition, Retired, StatusTransition, Stored,
 };
+use plimsoll_domain::command_ids;
 use plimsoll_domain::projection::{Field, RefKey, RefMark, Resolution};
 
 use super::report::Progress;
@@ -281,7 +282,9 @@ fn refs_of(produced_refs: Vec<ProducedRef>) -> BTreeMap<RefKey, Option<Resolutio
 
 fn history_of(artifact: &str, entries: Vec<HistoryEntry>) -> History {
     let mut history = History::default();
-    for entry in entries {
+    let link_times =
+        Vec::from_iter((0..entries.len()).map(|index| time_of_link(&entries[index], &entries[index + 1..])));
+    for (entry, link_time) in entries.into_iter().zip(link_times) {
         let time = UnixNanos::from_rfc3339(happened_at(&entry)).unwrap_or_default();
         let HistoryEntry { transition_id: id, status, title, url, attributes, callback, produced_refs, .. } = entry;
         for (mark, names) in [(RefMark::Removed, entry.removed_refs), (RefMark::Restored, entry.restored_refs)] {
@@ -302,13 +305,24 @@ fn history_of(artifact: &str, entries: Vec<HistoryEntry>) -> History {
         }
         let transition = StatusTransition { artifact: artifact.to_owned(), id, status, time };
         for (key, resolution) in refs_of(produced_refs) {
-            history.refs.push(RefTransition { transition: transition.clone(), has_status: !callback, key, resolution });
+            let transition = StatusTransition { time: link_time.unwrap_or(time), ..transition.clone() };
+            history.refs.push(RefTransition { transition, has_status: !callback, key, resolution });
         }
         if !callback {
             history.statuses.push(transition);
         }
     }
     history
+}
+
+/// A link without a status belongs to the document whose status its writer saw, even if a commit with an earlier date has replaced that
+/// document since. So it gets the time of that status.
+fn time_of_link(entry: &HistoryEntry, older: &[HistoryEntry]) -> Option<UnixNanos> {
+    if !entry.callback || entry.produced_refs.is_empty() || command_ids::is_copy_of_track(&entry.transition_id) {
+        return None;
+    }
+    let seen = older.iter().find(|status| !status.callback && status.stamp < entry.stamp)?;
+    UnixNanos::from_rfc3339(happened_at(seen))
 }
 
 fn erasures_of(write: &LoggedWrite) -> impl Iterator<Item = Erased> {
