@@ -10,7 +10,7 @@ use std::sync::atomic::Ordering;
 use plimsoll_domain::coverage::{self, Mark};
 use plimsoll_domain::id::{ArtifactId, TenantId};
 use plimsoll_domain::planted::{self, Bug};
-use plimsoll_domain::projection::{Metadata, Token, Winner};
+use plimsoll_domain::projection::{Metadata, Token, Transition, Winner};
 use plimsoll_domain::timestamp::Timestamp;
 use plimsoll_wire::record::v1::{self, StoredIdentity};
 use plimsoll_wire::record::v2::StoredHead;
@@ -183,7 +183,10 @@ impl Projections {
             return Ok(None);
         }
         let is_incomplete = CursorEntry::of(token, head).presence == Presence::Incomplete;
-        let is_unknown = is_incomplete && self.losing_contents(tenant, artifact)?.is_empty();
+        // Two resolutions of a ref, in a transition without a status, have taken no status away.
+        let is_resolution = |lost: &Transition| lost.status.is_none() && lost.resolutions().next().is_some();
+        let is_unknown = is_incomplete
+            && self.losing_contents(tenant, artifact)?.iter().all(|lost| lost.transition().is_some_and(is_resolution));
         Ok((!is_unknown).then_some(token))
     }
 

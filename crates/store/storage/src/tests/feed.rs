@@ -102,6 +102,18 @@ async fn an_artifact_that_loses_its_only_status_to_a_title_under_the_same_id_is_
 }
 
 #[tokio::test]
+async fn two_resolutions_of_a_ref_before_the_first_status_are_no_deletion() {
+    let store = Fixture::memory();
+    for number in [1, 2] {
+        let resolution = Some((number, format!("u-{number}"), "2026-04-22T18:04:11Z".into()));
+        let produced_refs = vec![RefDraft { target_repo: "acme/web".into(), idempotency_key: "k".into(), resolution }];
+        absorb(&store, Draft { status: None, produced_refs, ..draft("spec", "t-1", "x") }, number, 20).await;
+    }
+    assert_eq!(store.projections.losing_contents(&store.tenant, &artifact("spec")).unwrap().len(), 1);
+    assert_eq!(store.state("spec").await.token, None);
+}
+
+#[tokio::test]
 async fn a_callback_that_arrives_before_its_transition_is_no_retirement() {
     let store = Fixture::memory();
     let resolution = Some((7, "u".into(), "2026-04-22T18:04:11Z".into()));
