@@ -77,7 +77,7 @@ const SEARCHES: [(&str, &str, usize, &str); 64] = [
     ("dead-member-counts", "untended", 10, "untended"),
     ("departure-dropped", "untended", 10, "followed: missed change"),
     ("late-status-keeps-age", "flapping-link", 10, "merged"),
-    ("undo-covers-other-deletions", "repairs", 10, "deleted: wrong deletion"),
+    ("undo-covers-other-deletions", "planted/two-deletions.toml", 10, "deleted: wrong deletion"),
     ("remainder-loses-erasures", "purged-repairs", 10, "erased: value came back"),
     ("purge-keeps-values", "repairs", 10, "purged: never purged"),
 ];
