@@ -195,7 +195,13 @@ async fn no_read_has_an_erased_value_even_if_it_was_all_that_its_transition_had(
 
 #[tokio::test]
 async fn an_erasure_names_each_place_in_which_its_text_stays_without_repeating_it() {
-    let link = |repository: &str, key: &str, url: &str| json!([{"kind": "resolved", "target_repo": repository, "idempotency_key": key, "number": 1, "url": url, "created_at": "2026-01-01T00:00:00Z"}]);
+    let link = |repository: &str, key: &str, url: &str| {
+        json!([
+            {"kind": "pending", "target_repo": repository, "idempotency_key": key},
+            {"kind": "resolved", "target_repo": repository, "idempotency_key": key, "number": 1, "url": url,
+                "created_at": "2026-01-01T00:00:00Z"},
+        ])
+    };
     for (fields, reason) in [
         (json!({"status": "failed: hunter2"}), "text_in_status"),
         (json!({"status": "HUNTER2"}), "text_in_status"),
