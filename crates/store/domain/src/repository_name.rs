@@ -5,8 +5,7 @@ use std::sync::Arc;
 use crate::text_accessors;
 
 /// People leave out the scheme before these. Another first part with a dot may as well be a group of GitLab.
-const PUBLIC_FORGES: [&str; 5] =
-    ["github.com/", "gitlab.com/", "bitbucket.org/", "codeberg.org/", "dev.azure.com/"];
+const PUBLIC_FORGES: [&str; 5] = ["github.com/", "gitlab.com/", "bitbucket.org/", "codeberg.org/", "dev.azure.com/"];
 
 /// The path of a repository at its forge, such as `acme/web`, in lower case.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
