@@ -322,6 +322,8 @@ pub(crate) struct LogFollower {
     pub(crate) position: Option<String>,
     /// All forms in which it has received each write.
     pub(crate) received: BTreeMap<WriteId, Vec<Logged>>,
+    /// The true time at which it first received each write.
+    pub(crate) received_at: BTreeMap<WriteId, UnixNanos>,
     /// Whether it has reached the end of the log after the nodes became equal.
     pub(crate) has_finished: bool,
 }

@@ -37,7 +37,7 @@ pub(crate) fn broken(run: &Run, repairs: &Repairs) -> Vec<Broken> {
             ("purged", purged::broken(run, repairs, log)),
             ("erased", erased::without_command(repairs, log)),
             ("undone", undone::broken(run, repairs, log)),
-            ("followed", log_followed::broken(repairs, log)),
+            ("followed", log_followed::broken(run, repairs, log)),
         ]);
     }
     found.into_iter().flat_map(|(promise, all)| all.into_iter().map(move |what| Broken { promise, what })).collect()

@@ -131,6 +131,7 @@ impl Inspector<'_> {
         let progress = if writes.is_empty() { Progress::AtEnd } else { Progress::Continuing };
         for write in writes {
             tracing::debug!(node, near = clients.nearest, ?write, "the follower of the log reads");
+            follower.received_at.entry(write.id.clone()).or_insert_with(true_time);
             follower.received.entry(write.id.clone()).or_default().push(write);
         }
         Ok(progress)

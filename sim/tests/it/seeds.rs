@@ -80,10 +80,12 @@ fn a_post_without_a_status_opens_a_ref_once_the_last_member_is_upgraded() {
     let output = simulate(&["run", "rolling-upgrade", "--trace", &trace]);
     assert!(output.status.success(), "{}", text(&output));
     let trace = std::fs::read_to_string(trace).unwrap();
-    let is_opening =
-        |line: &&str| line.contains("\"pending\"") && !line.contains("\"resolved\"") && !line.contains("\"status\"");
     let id_in = |line: &str| line.split(' ').find(|word| word.starts_with("id=")).map(str::to_owned);
-    let openings = Vec::from_iter(trace.lines().filter(is_opening).filter_map(id_in));
+    let ids_with = |word: &str| Vec::from_iter(trace.lines().filter(|line| line.contains(word)).filter_map(id_in));
+    // An id can have two contents. A post that also resolves its ref needs no upgrade.
+    let others = [ids_with("\"status\""), ids_with("\"resolved\"")].concat();
+    let mut openings = ids_with("\"pending\"");
+    openings.retain(|id| !others.contains(id));
     let has_outcome = |part: &str, outcome: &str| {
         let told = part.lines().filter(|line| line.contains("was told") && line.contains(outcome));
         told.filter_map(id_in).any(|id| openings.contains(&id))

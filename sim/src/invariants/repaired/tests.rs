@@ -266,7 +266,19 @@ fn a_follower_that_misses_a_write_or_its_change_is_found() {
     for (forms, expected) in [(vec![], missed), (vec![logged(&json!({}))], missed), (vec![undone], &[])] {
         repairs
             .followers
-            .insert(1, LogFollower { position: None, received: [(id(), forms)].into(), has_finished: true });
+            .insert(1, LogFollower { received: [(id(), forms)].into(), has_finished: true, ..LogFollower::default() });
+        assert_finds(&right_run(), &repairs, expected);
+    }
+}
+
+#[test]
+fn a_follower_may_miss_a_transition_only_if_it_reads_past_its_purge() {
+    let deletion = deletion(1, &json!({}));
+    let mut repairs = ending_with(&[logged(&json!({})), deletion.clone()]);
+    for (second, expected) in [(9, ["followed: missed write"].as_slice()), (11, &[])] {
+        let received = [(deletion.id.clone(), vec![deletion.clone()])].into();
+        let received_at = [(deletion.id.clone(), at(second))].into();
+        repairs.followers.insert(1, LogFollower { position: None, received, received_at, has_finished: true });
         assert_finds(&right_run(), &repairs, expected);
     }
 }
