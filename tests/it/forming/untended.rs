@@ -96,35 +96,18 @@ fn a_node_that_has_removed_the_majority_is_reunited_with_it_and_no_write_is_lost
     }
 }
 
-/// With `PLIMSOLL_TEST_OLD_BINARY`, the previous release then opens the data.
+/// With `PLIMSOLL_TEST_OLD_BINARY`, the previous release then refuses the data.
 #[test]
-fn routine_commands_keep_the_way_back_open() {
-    let [mut tokyo, mut paris] = form(only_projections(machines()));
-    assert_line(&tokyo.succeeds("status"), &["the oldest release that can read the data is 0.1.9"]);
-    paris.stop();
-    let routine = [
-        "set spec draft",
-        "set spec draft",
-        "set spec --title Login --attribute owner=ann",
-        "artifacts delete spec",
-        "artifacts undelete spec",
-        "artifacts log",
-        "list --as-of 2030-01-01",
-    ];
-    for line in routine {
-        run_with_token(&tokyo, line);
-    }
-    assert_eq!(tokyo.status()["oldest_release"]["version"], "0.1.9");
+fn status_says_that_the_way_back_is_closed_once_all_members_are_upgraded() {
+    let [mut tokyo, _paris] = form(only_projections(machines()));
+    run_with_token(&tokyo, "set spec draft");
+    assert_line(&tokyo.succeeds("status"), &["the oldest release that can read the data is 0.2.0"]);
+    assert_eq!(tokyo.status()["oldest_release"]["version"], "0.2.0");
     if let Some(previous) = old_binary() {
         tokyo.stop();
         let start = Start::of_program(&previous, &tokyo.path("data")).without_tokens();
-        let node = start.arguments(&["--config", text(&tokyo.path("plimsoll.toml"))]).start().unwrap();
-        until("it serves", || node.get("/projections/spec").status == 200);
-        node.kill();
+        assert!(start.arguments(&["--config", text(&tokyo.path("plimsoll.toml"))]).start().is_err());
         tokyo.start();
-        tokyo.until_ready_for_posts();
     }
-
-    paris.start();
     tokyo.until_status_has(&["all equal"]);
 }

@@ -13,6 +13,7 @@ pub mod forges;
 pub mod git_options;
 pub mod ledger;
 pub mod packages;
+pub mod real_setup;
 pub mod reports;
 pub mod repositories;
 #[cfg(test)]

@@ -3,7 +3,7 @@
 //! Any node answers reads, ingests heads, and serves workers. The leader of the ledger does the work that is due by itself. That work is
 //! derived from the ledger, so the next leader continues it.
 //!
-//! - `setup`: the queues of a node, with their repositories and runners. `real_setup` makes them from the configured `options`, and a
+//! - `setup`: the queues of a node, with their repositories and runners. [`crate::real_setup`] makes them from the configured `options`, and a
 //!   simulation brings its own. `state` starts their tasks.
 //! - `queues` has a `QueueHandle` for each, and wakes those whose state has changed.
 //! - `ingest` follows the branch. `worker_protocol` takes, renews and finishes attempts. `logs` keeps their output. `views` makes JSON.
@@ -23,7 +23,6 @@ mod project_list;
 pub(crate) mod queue_handle;
 pub mod queue_in_path;
 pub(crate) mod queues;
-pub mod real_setup;
 mod results;
 pub mod routes;
 mod runner;

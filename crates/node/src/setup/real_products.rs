@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use plimsoll_cluster::net::Tcp;
 use plimsoll_ledger_server::forge_api::account::Token;
+use plimsoll_ledger_server::real_setup::SharedResources;
 use plimsoll_ledger_server::repositories::real_setup::{Mirrors, repositories};
 use plimsoll_ledger_server::validation::options::{QueueOptions, RunnerOptions};
-use plimsoll_ledger_server::validation::real_setup::SharedResources;
 use plimsoll_server::http::remote_server::Dialer;
 use plimsoll_server::http::secret::Secret;
 

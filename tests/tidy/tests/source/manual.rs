@@ -26,13 +26,17 @@ fn has_test(source: &str, name: &str) -> bool {
     let signature = format!("fn {name}(");
     let is_attribute = |line: &str| line == "#[test]" || line.starts_with("#[tokio::test");
     let is_in_rust = lines.windows(2).any(|pair| is_attribute(pair[0]) && pair[1].contains(&signature));
-    is_in_rust || source.contains(&format!("\ntest(\"{name}\","))
+    // A macro makes one test for each engine from the functions that it lists.
+    let is_listed = source.contains(&format!("\n{signature}engine: &str)")) && lines.contains(&&*format!("{name},"));
+    is_in_rust || is_listed || source.contains(&format!("\ntest(\"{name}\","))
 }
 
 #[test]
 fn a_helper_or_a_longer_name_is_not_taken_for_a_test() {
     assert!(has_test("#[test]\nfn holds() {}\n", "holds"));
     assert!(has_test("\ntest(\"it holds\", () => {});\n", "it holds"));
+    assert!(has_test("\nfn holds(engine: &str) {}\nwith_each_engine!(\n    holds,\n);\n", "holds"));
+    assert!(!has_test("\nfn holds(engine: &str) {}\n", "holds"));
     assert!(!has_test("\nfn holds() {}\n", "holds"));
     assert!(!has_test("#[test]\nfn holds_often() {}\n", "holds"));
 }

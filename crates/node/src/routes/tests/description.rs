@@ -86,7 +86,7 @@ fn every_operation_is_described_whole() {
             }
         }
     }
-    assert_eq!(count, 11);
+    assert_eq!(count, 12);
 }
 
 #[tokio::test]

@@ -1,7 +1,5 @@
 //! Decides whether the history behind a deletion can be known. `undelete`, `undo`, hidden histories and reads of the past all ask here.
 
-use std::time::Duration;
-
 use plimsoll_domain::id::{ArtifactId, TenantId};
 use plimsoll_domain::projection::{Fact, Place, PurgeCheck, purge_until};
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
@@ -9,21 +7,13 @@ use plimsoll_wire::record::v2::StoredHead;
 
 use crate::engine::Direction;
 use crate::error::ReadError;
-use crate::options::WallClock;
 use crate::projection::history_walk::{Between, Walk};
 use crate::projection::projections::Projections;
-
-/// When deleted artifacts are due for their purge.
-#[derive(Clone)]
-pub(super) struct Retention {
-    pub(super) period: Duration,
-    pub(super) wall_clock: WallClock,
-}
 
 impl Projections {
     /// The artifacts that were deleted by this time may be purged, here or at another member.
     pub(super) fn purge_cutoff(&self) -> UnixNanos {
-        purge_until((self.retention.wall_clock)(), self.retention.period).max(self.purged_until())
+        purge_until((self.wall_clock)(), self.retention).max(self.purged_until())
     }
 
     /// Whether a purge at any member may have removed transitions that a deletion hides.
@@ -43,7 +33,7 @@ impl Projections {
         if Walk::new(self, of, before, is_evidence).next().await?.is_none_or(|fact| fact.is_remainder) {
             return Ok(true);
         }
-        let mut check = PurgeCheck::new(&of.2.projection, deletion, self.purge_cutoff(), self.retention.period);
+        let mut check = PurgeCheck::new(&of.2.projection, deletion, self.purge_cutoff(), self.retention);
         let mut later = Walk::new(self, of, (Between { after: place, before: None }, Direction::Forward), |_| true);
         while check.needs_more()
             && let Some(fact) = later.next().await?

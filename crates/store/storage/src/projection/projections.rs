@@ -26,7 +26,6 @@ use crate::projection::commit::request::{Delivery, Outcome, Reply, Request, Seri
 use crate::projection::commit::staging::{Known, Staging};
 use crate::projection::commit::writer::Writer;
 use crate::projection::cursor_cache::{Cursor, CursorEntry};
-use crate::projection::knowledge::Retention;
 use crate::projection::recoveries::ReadStart;
 use crate::projection::runs::Runs;
 use crate::projection::shared::{Progress, Shared};
@@ -62,12 +61,12 @@ pub struct Projections {
     identity: StoredIdentity,
     /// The format when the store was opened.
     pub(super) format: Format,
-    wall_clock: WallClock,
+    pub(super) wall_clock: WallClock,
     drift_max: Duration,
     pub(crate) stamps_ahead_max: Duration,
     pub(crate) horizon: Horizon,
     pub(super) runs: Arc<Runs>,
-    pub(super) retention: Retention,
+    pub(super) retention: Duration,
 }
 
 impl std::fmt::Debug for Projections {
@@ -97,7 +96,6 @@ impl Projections {
         let admission = Arc::new(Admission::new());
         let stamps_ahead_max = options.stamps_ahead_max();
         let runs = Arc::new(Runs::load(&*engine)?);
-        let retention = Retention { period: options.retention, wall_clock: Arc::clone(&options.wall_clock) };
         let projections = Self {
             engine,
             shared,
@@ -110,7 +108,7 @@ impl Projections {
             stamps_ahead_max,
             horizon,
             runs,
-            retention,
+            retention: options.retention,
         };
         Ok((projections, writer))
     }

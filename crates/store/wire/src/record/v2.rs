@@ -133,9 +133,11 @@ pub fn encode_head(head: &StoredHead) -> Vec<u8> {
         refs,
     };
     let named = HeadV5::of(&head.projection);
-    if let Some(run) = HeadV7::of(head) {
+    if let Some(run) = HeadV7::of(&head.projection, head.gap, head.purged_up_to) {
+        // Most heads with a run need no times, and every post writes its head.
+        let times = HeadV3::is_needed_for(head).then(|| HeadV3::of(head));
         let texts = HeadV4::of(&head.projection).unwrap_or_default();
-        return encode(v7::SCHEMA, &(base, texts, run, named.unwrap_or_default()));
+        return encode(v7::SCHEMA, &(base, texts, times, run, named.unwrap_or_default()));
     }
     if named.is_some() || head.projection.has_undo_marks {
         let schema = if head.projection.has_undo_marks { v6::SCHEMA } else { v5::SCHEMA };
@@ -187,9 +189,10 @@ pub fn scan_head(value: &[u8]) -> Result<ScannedHead<'_>, RecordError> {
     let mut run = None;
     let (HeadV2 { head, history_apart, recent, refs }, times, metadata, named) = match schema_of(value) {
         Some(v7::SCHEMA) => {
-            let ((base, metadata, of_v7), named): ((_, HeadV4<'_>, HeadV7), _) = decode_start(v7::SCHEMA, value)?;
+            let ((base, metadata, times, of_v7), named): ((_, HeadV4<'_>, Option<HeadV3>, HeadV7), _) =
+                decode_start(v7::SCHEMA, value)?;
             run = Some(of_v7);
-            (base, None, Some(metadata), Some(EncodedHeadV5(named)))
+            (base, times, Some(metadata), Some(EncodedHeadV5(named)))
         }
         Some(schema @ (v5::SCHEMA | v6::SCHEMA)) => {
             let ((base, times, metadata), named): ((_, HeadV3, HeadV4<'_>), _) = decode_start(schema, value)?;
@@ -220,7 +223,7 @@ pub fn scan_head(value: &[u8]) -> Result<ScannedHead<'_>, RecordError> {
         times.add_to(&mut head)?;
     }
     if let Some(run) = run {
-        run.add_to(&mut head)?;
+        (head.gap, head.purged_up_to) = run.add_to(&mut head.projection)?;
     }
     if let Some(metadata) = metadata {
         metadata.add_to(&mut head.projection)?;

@@ -1,15 +1,13 @@
 //! Version 7 of facts and heads: with deletions of their own, remainders, refs that are opened without a status, repeats, or the start of a run.
 //!
 //! A fact has the layout of version 6 with its repeats before the fields of version 5, and two more kinds of body.
-//! A head has the fields below between those of version 4 and those of version 5. All other records keep their bytes.
+//! A head has the fields of version 3, if it needs them, and the fields below between those of version 4 and those of version 5. All other records keep their bytes.
 
-use plimsoll_domain::projection::{Body, Fact, Gap, Place, RunStart};
+use plimsoll_domain::projection::{Body, Fact, Gap, Place, Projection, RunStart};
 use plimsoll_domain::timestamp::UnixNanos;
 use serde::{Deserialize, Serialize};
 
 use super::stamp::{StampV1, place};
-use super::v2::StoredHead;
-use super::v3::HeadV3;
 use super::{RecordError, decode, encode};
 
 pub const SCHEMA: u8 = 7;
@@ -27,8 +25,6 @@ pub fn is_needed_for(fact: &Fact) -> bool {
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct HeadV7 {
-    /// Most heads with a run have none of these, and every post writes its head.
-    times: Option<HeadV3>,
     has_undo_marks: bool,
     run_start: Option<RunStartV7>,
     gap: Option<(PlaceV7, RunStartV7)>,
@@ -47,31 +43,28 @@ struct RunStartV7 {
 
 impl HeadV7 {
     /// `None` if the head needs no version 7.
-    pub(super) fn of(head: &StoredHead) -> Option<Self> {
-        let run_start = head.projection.winner.as_ref().and_then(|winner| winner.run_start);
-        (run_start.is_some() || head.gap.is_some() || head.purged_up_to.is_some()).then(|| Self {
-            times: HeadV3::is_needed_for(head).then(|| HeadV3::of(head)),
-            has_undo_marks: head.projection.has_undo_marks,
+    pub(super) fn of(projection: &Projection, gap: Option<Gap>, purged_up_to: Option<Place>) -> Option<Self> {
+        let run_start = projection.winner.as_ref().and_then(|winner| winner.run_start);
+        (run_start.is_some() || gap.is_some() || purged_up_to.is_some()).then(|| Self {
+            has_undo_marks: projection.has_undo_marks,
             run_start: run_start.map(RunStartV7::from),
-            gap: head.gap.map(|Gap { after, next }| (after.into(), next.into())),
-            purged_up_to: head.purged_up_to.map(PlaceV7::from),
+            gap: gap.map(|Gap { after, next }| (after.into(), next.into())),
+            purged_up_to: purged_up_to.map(PlaceV7::from),
         })
     }
 
-    pub(super) fn add_to(self, head: &mut StoredHead) -> Result<(), RecordError> {
-        if let Some(times) = self.times {
-            times.add_to(head)?;
-        }
-        head.projection.has_undo_marks = self.has_undo_marks;
+    /// Returns the head's own fields: its gap, and how far it is purged.
+    pub(super) fn add_to(self, projection: &mut Projection) -> Result<(Option<Gap>, Option<Place>), RecordError> {
+        projection.has_undo_marks = self.has_undo_marks;
         if let Some(start) = self.run_start.map(RunStartV7::read).transpose()? {
-            let winner = head.projection.winner.as_mut().filter(|winner| start.place < winner.place);
+            let winner = projection.winner.as_mut().filter(|winner| start.place < winner.place);
             winner.ok_or(RecordError::Order)?.run_start = Some(start);
         }
-        if let Some((after, next)) = self.gap {
-            head.gap = Some(Gap { after: after.read()?, next: next.read()? });
-        }
-        head.purged_up_to = self.purged_up_to.map(PlaceV7::read).transpose()?;
-        Ok(())
+        let gap = match self.gap {
+            Some((after, next)) => Some(Gap { after: after.read()?, next: next.read()? }),
+            None => None,
+        };
+        Ok((gap, self.purged_up_to.map(PlaceV7::read).transpose()?))
     }
 }
 

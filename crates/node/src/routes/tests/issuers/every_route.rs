@@ -12,6 +12,8 @@ const SCOPES: [&str; 8] =
 /// The scopes that open a route, as the manual has them.
 fn opened_by(method: &str, path: &str) -> &'static [&'static str] {
     match (method, path.split('/').nth(1).unwrap()) {
+        // It needs `write` and the right to read, so no single scope opens it.
+        ("POST", _) if path.ends_with("/undelete") => &[],
         ("DELETE", "projection" | "projections") => &["write"],
         ("POST", "projections") if path != "/projections/cursors" => &["write", "projections:write"],
         (_, "projection" | "projections" | "conflicts" | "statuses" | "status-groups" | "retirements" | "nodes") => {
@@ -78,7 +80,11 @@ async fn each_route_is_open_to_its_scopes_only_with_each_kind_of_token() {
             ("the operator token of another key", ClusterKey::new([2; 32]).operator_token(), Some(401)),
             ("the cluster key", cluster_key.reveal(), Some(401)),
             ("an unknown secret", "unknown".to_owned(), Some(401)),
-            ("an expired JWT", key.token(&json!({"sub": opened_by(&method, &path)[0], "exp": NOW})), Some(401)),
+            (
+                "an expired JWT",
+                key.token(&json!({"sub": opened_by(&method, &path).first().unwrap_or(&"write"), "exp": NOW})),
+                Some(401),
+            ),
             ("a JWT without a rule", key.token(&json!({"sub": "nobody"})), Some(403)),
         ];
         for (scope, managed) in SCOPES.into_iter().zip(&managed) {

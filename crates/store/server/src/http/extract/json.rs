@@ -106,6 +106,7 @@ mod tests {
     #[test]
     fn a_valid_submission_parses() {
         assert!(submission(GOOD.as_bytes()).is_ok());
+        assert!(submission(GOOD.replace(r#""status":"s","#, "").as_bytes()).is_ok());
         assert!(submission(GOOD.replace("]}", r#"],"committed_version":null}"#).as_bytes()).is_ok());
     }
 
@@ -120,7 +121,6 @@ mod tests {
     #[test]
     fn an_invalid_field_is_named_in_the_problem() {
         for (from, to, field) in [
-            (r#""status":"s","#, "", "status"),
             (r#""status":"s""#, r#""status":"s","status":"s""#, "status"),
             (r#""status":"s""#, r#""status":1"#, "status"),
             (r#""status":"s""#, r#""status":null"#, "status"),
@@ -144,6 +144,8 @@ mod tests {
             assert_ne!(text, GOOD, "{from}");
             assert_eq!(refusal(&text), (Kind::InvalidField, field.to_owned()), "{text}");
         }
+        let empty = r#"{"artifact_id":"a","transition_id":"t","produced_refs":[]}"#;
+        assert_eq!(refusal(empty), (Kind::InvalidField, "status".to_owned()));
         for text in ["[]", "1", "\"x\"", "null", r#"["a","t","s",[]]"#] {
             assert_eq!(refusal(text), (Kind::InvalidField, String::new()), "{text}");
         }

@@ -23,11 +23,11 @@ use crate::forge_api::options::ForgeOptions;
 use crate::forge_api::poll_error::PollError;
 use crate::forges::comments::Comments;
 use crate::forges::github::{GithubOptions, repositories, tokens};
+use crate::real_setup::SharedResources;
 use crate::repositories::all::Repositories;
 use crate::repositories::real_setup::{self, Mirrors};
 use crate::repositories::{self as repository, RepositorySetup};
 use crate::validation::queues::Queues;
-use crate::validation::real_setup::SharedResources;
 use crate::validation::settings::{self, Inherited};
 use crate::validation::{QueueSettings, QueueSetup, RunnerError};
 

@@ -265,7 +265,7 @@ async fn an_erasure_names_ids_authors_and_erased_names_even_if_it_changes_nothin
 }
 
 #[tokio::test]
-async fn reads_of_the_past_keep_their_filters_and_say_what_they_cannot_know() {
+async fn reads_of_the_past_keep_their_filters_and_see_past_several_deletions() {
     let node = Node::new();
     let first = write(&node, ALL, "t-1", json!({"status": "draft", "attributes": {"owner": "ann"}})).await;
     write(&node, ALL, "t-2", json!({"status": "done", "attributes": {"owner": "bob"}})).await;
@@ -285,10 +285,10 @@ async fn reads_of_the_past_keep_their_filters_and_say_what_they_cannot_know() {
         node.send(Call::new(Method::DELETE, "/projections/spec")).await;
         write(&node, ALL, id, json!({"status": "back"})).await;
     }
-    node.send(get(&format!("/projections/spec?as_of={first}"))).await.problem("past-unknown");
+    assert_eq!(read(&node, &format!("/projections/spec?as_of={first}")).await["status"], "draft");
     for path in ["/projections", "/status-groups"] {
         let page = read(&node, &format!("{path}?as_of={first}")).await;
-        assert_eq!((&page["items"], &page["unknown"]), (&json!([]), &json!({"count": 1, "artifact_ids": ["spec"]})));
+        assert_eq!((page["items"].as_array().unwrap().len(), &page["unknown"]), (1, &Value::Null));
     }
 }
 
@@ -314,7 +314,7 @@ async fn an_undelete_says_what_it_has_done_and_names_a_wrong_field() {
     assert_eq!(outcome(json!({"since": "2200-01-01T00:00:00Z"})).await, "not_selected");
     assert_eq!(outcome(json!({"dry_run": true})).await, "restored");
     node.send(get("/projections/spec")).await.problem("not-projected");
-    let restored = node.send(undelete("/projection/undelete?artifact_id=spec", &json!({"author": "job"}))).await.json();
+    let restored = node.send(undelete(path, &json!({"author": "job"}))).await.json();
     assert_eq!(
         [&restored["outcome"], &restored["status"], &restored["retirement"]["author"]],
         ["restored", "done", "job"]

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use plimsoll_server::http::remote_server::Dialer;
 use plimsoll_server::system_clock::system_time;
 
-use super::leader::webhooks::{Webhook, WebhookOptions};
-use super::options::{QueueOptions, RunnerOptions};
-use super::runners::github_actions::GithubActions;
-use super::{FakeRunner, QueueSettings, QueueSetup, Runner};
 use crate::forge_api::account::Sessions;
 use crate::repositories::real_setup::Mirrors;
+use crate::validation::leader::webhooks::{Webhook, WebhookOptions};
+use crate::validation::options::{QueueOptions, RunnerOptions};
+use crate::validation::runners::github_actions::GithubActions;
+use crate::validation::{FakeRunner, QueueSettings, QueueSetup, Runner};
 
 /// The resources that queues, repositories and webhooks share.
 pub struct SharedResources {
