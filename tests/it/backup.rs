@@ -374,8 +374,9 @@ fn a_cluster_of_three_is_destroyed_and_restored_from_a_bucket_under_a_watching_c
     assert_eq!(trunk.node().get("/projections/lost").status, 404);
 
     // The client is told of the gap: by the node that it followed, or as it fails over to another one. While the nodes were killed
-    // one by one, the next one may have repeated the last change.
-    match std::iter::from_fn(|| watch.line()).find(|line| !line.contains("\"artifact_id\":\"lost\"")) {
+    // one by one, the next one may have repeated the last change, and the artifact whose age it corrected when its store was upgraded.
+    let is_repeat = |line: &str| ["lost", "spec"].iter().any(|id| line.contains(&format!("\"artifact_id\":\"{id}\"")));
+    match std::iter::from_fn(|| watch.line()).find(|line| !is_repeat(line)) {
         Some(line) => assert!(line.contains("moved"), "{line}"),
         None => assert!(!watch.wait().success()),
     }

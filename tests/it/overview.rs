@@ -168,13 +168,16 @@ fn after_an_undo_the_lists_are_those_of_the_remaining_writes() {
 fn an_undone_deletion_is_no_activity_and_the_deletion_before_it_is() {
     let data = tempfile::tempdir().unwrap();
     let node = Start::on(data.path()).start().unwrap();
+    let mut last_post = Value::Null;
     for (artifact, id) in [("twice", "first"), ("once", "only"), ("twice", "second")] {
         node.post(&transition(artifact, id, "draft", &[]));
+        last_post = node.get(&format!("/projections/{artifact}")).json()["updated_at"].clone();
         assert_eq!(node.send("DELETE", &format!("/projections/{artifact}"), &[], &[]).status / 100, 2);
     }
     let activity = |node: &Node| fields(&node.get("/activity").json()["items"], &["name", "state"]);
     assert_eq!(activity(&node), ["twice retired", "once retired"]);
-    repair(&node, "undo", &json!({"deletions": true}));
+    repair(&node, "undo", &json!({"deletions": true, "artifact_id": "once"}));
+    repair(&node, "undo", &json!({"deletions": true, "since": last_post}));
     assert_eq!(activity(&node), ["twice draft", "once draft"]);
     repair(&node, "undo", &json!({"transition_id": "second"}));
     assert_eq!(activity(&node), ["once draft", "twice retired"]);

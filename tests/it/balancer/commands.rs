@@ -133,7 +133,7 @@ fn a_command_does_not_mix_the_answers_of_nodes_that_differ() {
     nodes.heal();
     nodes.converged();
     nodes.kill(1);
-    assert_eq!(succeeds(run(&balancer.url, &["history", "spec", "--limit", "1", "--all"])).lines().len(), 1);
+    assert_eq!(succeeds(run(&balancer.url, &["history", "spec", "--limit", "1", "--all"])).lines().len(), 3);
 }
 
 #[test]

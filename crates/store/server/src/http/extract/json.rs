@@ -123,7 +123,6 @@ mod tests {
         for (from, to, field) in [
             (r#""status":"s""#, r#""status":"s","status":"s""#, "status"),
             (r#""status":"s""#, r#""status":1"#, "status"),
-            (r#""status":"s""#, r#""status":null"#, "status"),
             (r#""status":"s""#, r#""status":"s","extra":1"#, "extra"),
             (r#""status":"s""#, r#""status":"s","committed_version":7"#, "committed_version"),
             (r#""status":"s""#, r#""status":"s","committed_version":"x""#, "committed_version"),
@@ -145,7 +144,9 @@ mod tests {
             assert_eq!(refusal(&text), (Kind::InvalidField, field.to_owned()), "{text}");
         }
         let empty = r#"{"artifact_id":"a","transition_id":"t","produced_refs":[]}"#;
-        assert_eq!(refusal(empty), (Kind::InvalidField, "status".to_owned()));
+        for text in [empty, &empty.replace("[]", r#"[],"status":null"#)] {
+            assert_eq!(refusal(text), (Kind::InvalidField, "status".to_owned()), "{text}");
+        }
         for text in ["[]", "1", "\"x\"", "null", r#"["a","t","s",[]]"#] {
             assert_eq!(refusal(text), (Kind::InvalidField, String::new()), "{text}");
         }

@@ -104,7 +104,7 @@ parameters! {
         #[param(value_type = Option<String>, format = DateTime)]
         since: Option<UnixNanos> = time,
         /// Only artifacts that the API token with this name has deleted.
-        #[param(value_type = Option<String>, min_length = 1, max_length = 256)]
+        #[param(value_type = Option<String>, min_length = 1)]
         author: Option<Author> = author_named,
     }
 }

@@ -316,7 +316,7 @@ pub struct UndeleteRequest {
     pub since: Option<String>,
     /// The name of the API token that made the deletions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(min_length = 1, max_length = 256, example = "ci")]
+    #[schema(min_length = 1, example = "ci")]
     pub author: Option<String>,
     /// With `true`, nothing changes.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
