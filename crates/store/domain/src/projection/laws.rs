@@ -231,8 +231,8 @@ impl Replica {
         self.refs.extend(rows.changed().map(|(key, state)| (key.clone(), state.clone())));
         if merged.merge != Merge::Duplicate {
             match merged.fact.transition() {
-                Some(transition) => drop(self.transitions.insert(transition.id.clone(), merged.fact.clone())),
-                None => drop(self.deletions.insert(slot_of(fact), merged.fact.clone())),
+                Some(transition) => drop(self.transitions.insert(transition.id.clone(), Fact::clone(&merged.fact))),
+                None => drop(self.deletions.insert(slot_of(fact), merged.fact.into_owned())),
             }
         }
         merged.merge

@@ -1,9 +1,10 @@
 //! What the writer keeps in memory so that it seldom reads the engine: the heads of artifacts, the indexes of those that are being
-//! repaired, and a filter of the keys of all facts.
+//! repaired, the rows of the log that it has read lately, and a filter of the keys of all facts.
 //!
 //! Only the writer uses them, so they need no lock.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::time::Duration;
 
 use byteview::ByteView;
@@ -13,7 +14,8 @@ use plimsoll_wire::record::v2::StoredHead;
 use quick_cache::Weighter;
 use quick_cache::unsync::{Cache, DefaultLifecycle};
 
-use crate::engine::{Direction, Engine, EngineError, KeyRange, Table};
+use crate::engine::{Batch, Direction, Engine, EngineError, KeyRange, Table};
+use crate::projection::layout;
 use crate::projection::shared::Hasher;
 
 /// The approximate size of an entry, without its key and record.
@@ -98,6 +100,48 @@ impl KeptMentions {
                 self.bytes += kept.mentions.bytes();
                 self.indexes.insert(head_key, kept);
             }
+        }
+    }
+}
+
+/// The memory for [`ReadPacks`]: about 60,000 ordinary facts.
+const PACKS_BYTES_MAX: usize = 8 << 20;
+
+/// The packs of the log that were read from the engine lately, by the sequence of their first fact.
+///
+/// A repair reads each of its facts and their neighbours in the history. The other facts of those packs usually have their turn next.
+#[derive(Default)]
+pub(crate) struct ReadPacks {
+    packs: BTreeMap<u64, Vec<u8>>,
+    /// It counts the packs that were dropped one by one too.
+    bytes: usize,
+    is_in_use: bool,
+}
+
+impl ReadPacks {
+    pub(crate) fn get(&mut self, engine: &dyn Engine, first: u64) -> Result<Option<&[u8]>, EngineError> {
+        if self.bytes > PACKS_BYTES_MAX {
+            *self = Self::default();
+        }
+        self.is_in_use = true;
+        Ok(match self.packs.entry(first) {
+            Entry::Occupied(pack) => Some(pack.into_mut()),
+            Entry::Vacant(place) => engine.get(Table::Log, &layout::log(first))?.map(|pack| {
+                self.bytes += pack.len();
+                place.insert(pack).as_slice()
+            }),
+        })
+    }
+
+    /// Drops the packs that a group has changed, or all if it has read none.
+    pub(crate) fn end_group(&mut self, batch: &Batch) {
+        if std::mem::take(&mut self.is_in_use) {
+            let changed = batch.range(Table::Log, KeyRange::prefix(&[]));
+            for first in changed.filter_map(|(key, _)| layout::log_sequence(key)) {
+                self.packs.remove(&first);
+            }
+        } else {
+            *self = Self::default();
         }
     }
 }

@@ -3,6 +3,7 @@
 //! A group of requests is decided one after another, each seeing what the ones before it wrote, and committed as one
 //! batch: a [`Staging`] is that batch, laid over the engine.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -19,7 +20,7 @@ use plimsoll_wire::record::v6;
 
 use crate::engine::{Batch, Direction, Engine, KeyRange, Table, overlay};
 use crate::error::ReadError;
-use crate::projection::commit::caches::KeyFilter;
+use crate::projection::commit::caches::{KeyFilter, ReadPacks};
 use crate::projection::layout;
 use crate::projection::packed_facts::{self, Packing};
 use crate::stopwatch::Stopwatch;
@@ -42,12 +43,7 @@ pub(crate) struct Staging {
     packing: Packing,
     /// The writer has one. It learns of each fact that is put here.
     filter: Option<KeyFilter>,
-}
-
-/// A row of the log.
-struct Pack {
-    first: u64,
-    row: Vec<u8>,
+    read_packs: RefCell<ReadPacks>,
 }
 
 /// A fact that is here, and where.
@@ -78,12 +74,13 @@ pub(crate) type LocalRow = (Vec<u8>, Vec<u8>);
 
 impl Staging {
     pub(crate) fn over(engine: &Arc<dyn Engine>) -> Self {
-        Self { engine: Arc::clone(engine), batch: Batch::default(), packing: Packing::default(), filter: None }
+        let (batch, packing, read_packs) = Default::default();
+        Self { engine: Arc::clone(engine), batch, packing, filter: None, read_packs }
     }
 
     /// The same, where the engine is not asked for facts that `filter` excludes.
-    pub(super) fn with_filter(engine: Arc<dyn Engine>, filter: KeyFilter) -> Self {
-        Self { engine, batch: Batch::default(), packing: Packing::default(), filter: Some(filter) }
+    pub(super) fn with_filter(self, filter: KeyFilter) -> Self {
+        Self { filter: Some(filter), ..self }
     }
 
     pub(crate) fn put(&mut self, table: Table, key: Vec<u8>, value: Vec<u8>) {
@@ -101,6 +98,7 @@ impl Staging {
     /// Returns all that is staged, and begins an empty batch.
     pub(crate) fn take_batch(&mut self) -> Batch {
         std::mem::take(&mut self.packing).close(&mut self.batch);
+        self.read_packs.get_mut().end_group(&self.batch);
         std::mem::take(&mut self.batch)
     }
 
@@ -138,21 +136,24 @@ impl Staging {
 
     /// The fact at a location of the log that something points to.
     fn fact_at(&self, location: FactLocation) -> Result<StoredFact, ReadError> {
-        self.fact_near(location, &mut None)
+        match self.packing.get(location) {
+            Some(fact) => Ok(v1::decode_fact(fact)?),
+            None => self.read_pack(location, |pack| packed_facts::fact_in(pack, location))?.ok_or(dangling(location)),
+        }
     }
 
-    /// The same for the facts of a history, of which many are in the pack that was read last.
-    fn fact_near(&self, location: FactLocation, last: &mut Option<Pack>) -> Result<StoredFact, ReadError> {
-        if let Some(fact) = self.packing.get(location) {
-            return Ok(v1::decode_fact(fact)?);
-        }
-        let dangling = || ReadError::Dangling { sequence: location.sequence };
-        let first = location.pack();
-        let pack = match last.take().filter(|pack| pack.first == first) {
-            Some(pack) => pack,
-            None => Pack { first, row: self.get(Table::Log, &layout::log(first))?.ok_or_else(dangling)? },
+    /// Reads the closed pack that a location points into.
+    fn read_pack<Found>(
+        &self,
+        location: FactLocation,
+        read: impl FnOnce(&[u8]) -> Result<Found, ReadError>,
+    ) -> Result<Found, ReadError> {
+        let mut read_packs = self.read_packs.borrow_mut();
+        let pack = match self.batch.get(Table::Log, &layout::log(location.pack())) {
+            Some(staged) => staged,
+            None => read_packs.get(&*self.engine, location.pack())?,
         };
-        packed_facts::fact_in(&last.insert(pack).row, location)?.ok_or_else(dangling)
+        read(pack.ok_or(dangling(location))?)
     }
 
     /// `false` only if no fact has this key.
@@ -190,12 +191,17 @@ impl Staging {
         id: &TransitionId,
     ) -> Result<Known, ReadError> {
         let has_id = |fact: &Fact| fact.transition().is_some_and(|transition| transition.id == *id);
-        let holder = self.known(tenant, FactKey::of_transition(tenant, id), has_id)?;
+        // The filter is asked about both keys at once, so that its two reads of memory overlap.
+        let keys = [IdScope::Tenant, IdScope::Artifact].map(|scope| FactKey::of_id(tenant, artifact, id, scope));
+        if keys.map(|key| self.may_contain(key)) == [false, false] {
+            return Ok(Known::default());
+        }
+        let [of_tenant, of_artifact] = keys;
+        let holder = self.known(tenant, of_tenant, has_id)?;
         if holder.as_ref().is_some_and(|holder| holder.fact.artifact() == artifact) {
             return Ok(Known { in_artifact: holder, elsewhere: None });
         }
-        let key = FactKey::of_id(tenant, artifact, id, IdScope::Artifact);
-        let in_artifact = self.known(tenant, key, |fact| has_id(fact) && fact.artifact() == artifact)?;
+        let in_artifact = self.known(tenant, of_artifact, |fact| has_id(fact) && fact.artifact() == artifact)?;
         Ok(Known { in_artifact, elsewhere: holder })
     }
 
@@ -244,10 +250,9 @@ impl Staging {
         let apart = range.into_iter().flat_map(|range| self.rows(Table::History, range, Direction::Forward));
         let apart = apart.map(|row| Ok(v2::decode_location(&row?.1)?));
         let recent = history.recent.iter().filter(move |(place, _)| Some(*place) > after);
-        let mut last_pack = None;
         apart
             .chain(recent.map(|(_, location)| Ok(*location)))
-            .map(move |location: Result<FactLocation, ReadError>| Ok(self.fact_near(location?, &mut last_pack)?.fact))
+            .map(move |location: Result<FactLocation, ReadError>| Ok(self.fact_at(location?)?.fact))
     }
 
     /// Those of them that a purge with this cutoff removes, or reduces if it may, and the remainders that none has passed yet. All lie before the deletion, so the history after it is
@@ -300,13 +305,10 @@ impl Staging {
 
     /// Does the reads for removing a fact, so that [`Staging::remove_fact`] cannot fail.
     pub(crate) fn removal(&self, known: LocatedFact) -> Result<Removal, ReadError> {
-        let FactLocation { sequence, .. } = known.location;
         if self.packing.get(known.location).is_some() {
             return Ok(Removal { known, rest: None });
         }
-        let pack =
-            self.get(Table::Log, &layout::log(known.location.pack()))?.ok_or(ReadError::Dangling { sequence })?;
-        let rest = Some(packed_facts::pack_without(&pack, known.location)?);
+        let rest = Some(self.read_pack(known.location, |pack| packed_facts::pack_without(pack, known.location))?);
         Ok(Removal { known, rest })
     }
 
@@ -431,7 +433,7 @@ impl Staging {
         &self,
         tenant: &TenantId,
         (known, arriving): (&Fact, &Fact),
-        merged: &Merged,
+        merged: &Merged<'_>,
     ) -> Result<Vec<LocalRow>, ReadError> {
         let Some(transition) = merged.fact.transition() else { return Ok(Vec::new()) };
         let mut rows = Vec::new();
@@ -500,17 +502,20 @@ impl History for StagedHistory<'_> {
         let apart = range.into_iter().flat_map(|range| self.staging.rows(Table::History, range, Direction::Backward));
         let locations =
             recent.map(|(_, location)| Ok(*location)).chain(apart.map(|row| Ok(v2::decode_location(&row?.1)?)));
-        let mut last_pack = None;
         locations.map(move |location: Result<FactLocation, ReadError>| {
             // A long history can take seconds, but the disk does not hang as long as it delivers.
             self.writing.restart();
-            Ok(self.staging.fact_near(location?, &mut last_pack)?.fact)
+            Ok(self.staging.fact_at(location?)?.fact)
         })
     }
 
     fn after(&self, place: Place) -> impl Iterator<Item = Result<Fact, ReadError>> {
         self.staging.facts_of(self.tenant, self.artifact, self.in_head, Some(place)).inspect(|_| self.writing.restart())
     }
+}
+
+const fn dangling(location: FactLocation) -> ReadError {
+    ReadError::Dangling { sequence: location.sequence }
 }
 
 /// When an artifact was retired, if it still is and has more facts than its tombstone.
