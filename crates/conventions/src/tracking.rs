@@ -9,6 +9,7 @@
 //! 2. [`transitions`] gives each change its id and its time.
 //! 3. [`settle`] compares what the node has then with the files, and corrects what earlier runs have got wrong.
 //! 4. [`metadata_transition`] brings title and URL up to date, and [`attribute_transitions`] the attributes.
+//!    [`repository_transition`] records the repository where no link tells it.
 //! 5. [`moved_refs()`] copies the refs that a document has under its former names, and [`moved_status()`] and [`moved_attributes()`] what
 //!    people have set there.
 
@@ -40,9 +41,9 @@ pub use self::moved_attributes::moved_attributes;
 pub use self::moved_refs::{MovedRefs, moved_refs};
 pub use self::moved_status::moved_status;
 pub use self::naming::Naming;
-pub use self::ownership::{Ownership, ownership};
+pub use self::ownership::{Evidence, Ownership, Verdict, ownership, verdicts};
 pub use self::plan::{Cause, Difference, Force, Settlement, settle, statuses_lost_before_clone, transitions};
-pub use self::remote_mark::RemoteMark;
+pub use self::remote_mark::repository_transition;
 pub use self::stored::{
     Erased, History, MarkTransition, MetadataTransition, RefTransition, Retired, StatusTransition, Stored,
 };

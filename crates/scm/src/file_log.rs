@@ -112,6 +112,12 @@ impl FileLog {
         Ok(asking.run().await?.lines().filter_map(|line| line.strip_suffix(" commit")).map(str::to_owned).collect())
     }
 
+    /// The commits that a shallow clone lacks, but that its oldest ones name as their parents.
+    pub async fn parents_cut_off(&self) -> Vec<String> {
+        let oldest = self.answer("rev-list", &["--max-parents=0", "--format=raw", &self.head, "--"]).await;
+        oldest.unwrap_or_default().lines().filter_map(|line| line.strip_prefix("parent ")).map(str::to_owned).collect()
+    }
+
     /// Calls `each` for each blob, with up to `bytes_max` of its start.
     ///
     /// # Errors

@@ -15,11 +15,11 @@ use std::num::NonZeroUsize;
 
 use plimsoll_client::Client;
 use plimsoll_conventions::tracking::{
-    self, Difference, Force, History, MetadataTransition, MovedRefs, RemoteMark, StatusTransition, Stored, Timeline,
-    Timelines,
+    self, Difference, Force, History, MetadataTransition, MovedRefs, StatusTransition, Stored, Timeline, Timelines,
 };
 
 pub(crate) use self::arguments::TrackArguments;
+use self::foreign::Findings;
 use self::report::{Report, Totals};
 use self::repository::Repository;
 use self::store::Store;
@@ -30,11 +30,12 @@ use crate::printer::Printer;
 pub(crate) async fn track(client: &Client, arguments: &TrackArguments, printer: &mut Printer) -> Result<(), Failure> {
     let mut report = Report::begin(arguments, printer);
     let client = &client.with_ack(arguments.replication.ack);
-    let store = Store { client, progress: report.progress(), undone: BTreeSet::new() };
+    let store = Store { client, progress: report.progress(), undone: BTreeSet::new(), purged: BTreeSet::new() };
     let (repository, stored) = Repository::read(arguments, &store, &mut report).await?;
     let timelines = &repository.timelines;
     report.files(timelines);
-    let mut run = Run { arguments, repository: &repository, store, stored, foreign: BTreeSet::new(), report, new: 0 };
+    let mut run =
+        Run { arguments, repository: &repository, store, stored, findings: Findings::default(), report, new: 0 };
     run.check_ownership().await?;
     run.post_history().await?;
     run.read_back().await?;
@@ -42,14 +43,15 @@ pub(crate) async fn track(client: &Client, arguments: &TrackArguments, printer: 
     run.post_moved_statuses().await?;
     run.read_erasures().await?;
     let titles = run.post_titles().await?;
-    run.take_over().await?;
+    run.record_repository().await?;
     run.name_unusable_values();
     let attributes = run.post_attributes().await?;
     run.post_moved_attributes().await?;
     run.post_moved_refs().await?;
     run.name_stale_statuses();
     run.name_leftovers();
-    run.report.undone(&run.store.undone);
+    run.report.undone(&(&run.store.undone - &run.store.purged));
+    run.report.purged(&run.store.purged);
     let documents = || timelines.artifacts.iter().filter(|timeline| !timeline.is_former_name);
     let totals = Totals {
         artifacts: documents().count(),
@@ -72,8 +74,8 @@ struct Run<'a> {
     store: Store<'a>,
     /// What was read from the node, by artifact. A dry run adds its transitions here instead of posting them.
     stored: BTreeMap<String, Stored>,
-    /// The ids of templates and of files without a status that are documents of another repository in the store.
-    foreign: BTreeSet<String>,
+    /// A run that goes on has only templates and files without a status among the foreign ones.
+    findings: Findings,
     report: Report<'a>,
     new: usize,
 }
@@ -99,19 +101,19 @@ impl<'a> Run<'a> {
         // Only their hidden transitions name commits.
         let undeleted = self.all_ids().into_iter().filter(|id| self.stored[*id].is_undeleted()).collect();
         self.read_retirements(undeleted).await?;
-        let foreign = foreign::find(self.repository, &self.stored).await;
+        self.findings = foreign::find(self.repository, &self.stored).await;
+        let foreign = &self.findings.foreign;
         let mut taken = self.timelines().iter().filter_map(|timeline| foreign.get_key_value(&timeline.artifact));
         if let Some((id, sign)) = taken.next() {
             return Err(foreign::refusal(id, sign, taken.count()));
         }
-        self.foreign = foreign.into_keys().collect();
         self.forget_foreign();
         Ok(())
     }
 
     /// The documents of another repository get no transition, and no advice to delete them.
     fn forget_foreign(&mut self) {
-        self.stored.extend(self.foreign.iter().map(|id| (id.clone(), Stored::default())));
+        self.stored.extend(self.findings.foreign.keys().map(|id| (id.clone(), Stored::default())));
     }
 
     async fn post_history(&mut self) -> Result<(), Failure> {
@@ -203,7 +205,6 @@ impl<'a> Run<'a> {
             )
         };
         let mut transitions: Vec<_> = self.timelines().iter().filter_map(plan).collect();
-        self.add_remote_mark(&mut transitions).await?;
         self.post_metadata(&transitions).await?;
         transitions.retain(|transition| !self.store.is_undone(&transition.artifact, &transition.id));
         for transition in &transitions {
@@ -213,25 +214,15 @@ impl<'a> Run<'a> {
         Ok(transitions.len())
     }
 
-    fn remote_mark(&self) -> Option<RemoteMark> {
-        RemoteMark::of(self.repository.remote.as_ref()?)
-    }
-
-    /// A transition that was posted without a mark and then undone keeps its id, so that it stays undone.
-    async fn add_remote_mark(&mut self, transitions: &mut [MetadataTransition]) -> Result<(), Failure> {
-        let Some(mark) = self.remote_mark() else { return Ok(()) };
-        self.store.read_undone(transitions.iter().map(|one| (&*one.artifact, &*one.id)).collect()).await?;
-        for transition in transitions.iter_mut().filter(|one| !self.store.is_undone(&one.artifact, &one.id)) {
-            mark.add_to(transition);
-        }
-        Ok(())
-    }
-
-    /// With `--force`, records this remote also for the documents that have got no new title or link.
-    async fn take_over(&mut self) -> Result<(), Failure> {
-        let Some(mark) = self.remote_mark().filter(|_| self.arguments.force) else { return Ok(()) };
-        let repeats = self.timelines().iter().filter_map(|timeline| mark.takeover(&self.stored[&timeline.artifact]));
-        self.post_metadata(&repeats.collect::<Vec<_>>()).await.map(drop)
+    /// Later runs then need no commits to tell whether a document is theirs.
+    async fn record_repository(&mut self) -> Result<(), Failure> {
+        let remote = self.repository.remote.as_deref();
+        let plan = |timeline: &Timeline| {
+            tracking::repository_transition(timeline, &self.stored[&timeline.artifact], remote, self.force())
+        };
+        let own = self.timelines().iter().filter(|timeline| !self.findings.unproven.contains(&timeline.artifact));
+        let records: Vec<_> = own.filter_map(plan).collect();
+        self.post_metadata(&records).await.map(drop)
     }
 
     /// A value that this run has posted may have displaced one that was set by hand, which a later step then copies.

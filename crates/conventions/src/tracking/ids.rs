@@ -63,11 +63,6 @@ pub(super) fn of_attributes(
     derive(commit, &[artifact, commit, &json!(attributes).to_string(), &time.to_text()])
 }
 
-/// For a transition that repeats the one of `track` with this id.
-pub(super) fn of_repeat(id: &str) -> Option<String> {
-    Some(derive(commit_digits(id)?, &[id]))
-}
-
 pub(super) fn of_moved_mark(artifact: &str, key: &RefKey, mark: RefMark, time: UnixNanos) -> String {
     let mark = match mark {
         RefMark::Removed => "removed",

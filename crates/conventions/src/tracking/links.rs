@@ -88,42 +88,49 @@ fn pages_at(origin: &str) -> Option<&'static str> {
     FORGES.iter().find(|(name, _)| origin.contains(name)).map(|(_, pages)| *pages)
 }
 
-/// The path of a remote's repository, if it is on a host whose name does not tell the kind of forge.
-pub(super) fn path_at_unknown_forge(remote: &str) -> Option<&str> {
-    web_address(remote).filter(|(origin, _)| pages_at(origin).is_none()).map(|(_, path)| path)
+/// The path of a remote's repository on its host. `None` for a folder on this machine.
+pub(super) fn path_of_remote(remote: &str) -> Option<&str> {
+    parts_of(remote).map(|(_, _, path)| path)
 }
 
-/// Whether a link leads to a file in the repository of a remote. `None` if the two addresses do not tell.
+/// Scheme and host of a link to a file at a known forge, and the path of the repository there.
+pub(super) fn repository_of_link(link: &str) -> Option<(String, &str)> {
+    let (origin, file) = web_address(link)?;
+    let pages = format!("/{}/", pages_at(&origin)?.trim_end_matches("/branch"));
+    // The first two folders are the owner and the name, whatever they are called.
+    let (end, _) = file.match_indices('/').skip(1).find(|(at, _)| file[*at..].starts_with(&pages))?;
+    Some((origin, &file[..end]))
+}
+
+/// Whether a link leads to a file in the repository of a remote. `None` unless both are at the same known forge.
 pub(super) fn is_in_repository(link: &str, remote: &str) -> Option<bool> {
     let (link, remote) = (link.to_lowercase(), remote.to_lowercase());
-    let ((link_origin, file), (origin, repository)) = (web_address(&link)?, web_address(&remote)?);
-    let pages = pages_at(&origin).and(pages_at(&link_origin))?.trim_end_matches("/branch");
-    if !file.contains(&format!("/{pages}/")) {
-        return None;
-    }
-    let host = |origin: &str| origin.split(':').nth(1).map(str::to_owned);
-    if host(&link_origin) == host(&origin) && file.starts_with(&format!("{repository}/{pages}/")) {
-        return Some(true);
-    }
-    // One forge can have several host names, and its pages can be below a folder that its ssh addresses lack.
-    let owner_and_name = repository.rmatch_indices('/').nth(1).map_or(repository, |(at, _)| &repository[at + 1..]);
-    (!format!("/{file}").contains(&format!("/{owner_and_name}/{pages}/"))).then_some(false)
+    let ((link_origin, linked), (origin, repository)) = (repository_of_link(&link)?, web_address(&remote)?);
+    // The pages of a forge can be below a folder that its ssh addresses lack.
+    let is_below_a_folder = linked.ends_with(&format!("/{repository}"));
+    (link_origin.split(':').nth(1) == origin.split(':').nth(1) && !is_below_a_folder).then_some(linked == repository)
 }
 
 /// Scheme and host of a remote's pages, and the path of the repository there.
 fn web_address(remote: &str) -> Option<(String, &str)> {
+    let (scheme, host, path) = parts_of(remote)?;
+    let host = host.to_ascii_lowercase();
+    let origin = match scheme {
+        "http" | "https" => format!("{scheme}://{host}"),
+        "ssh" | "git" | "scp" if host.contains('.') => format!("https://{}", web_host(&host)),
+        _ => return None,
+    };
+    Some((origin, path))
+}
+
+/// The scheme, the host and the path of an address, without credentials and `.git`. `None` for a folder on this machine.
+fn parts_of(remote: &str) -> Option<(&str, &str, &str)> {
     let (scheme, address) = remote.trim().split_once("://").unwrap_or(("scp", remote.trim()));
     // A password may contain a slash, and a token may be in the query.
     let address = address.rsplit('@').next()?.split(['?', '#']).next()?;
     let (host, path) = address.split_once(if scheme == "scp" { ':' } else { '/' })?;
-    let host = host.to_ascii_lowercase();
-    let origin = match scheme {
-        "http" | "https" => format!("{scheme}://{host}"),
-        "ssh" | "git" | "scp" if host.contains('.') && !host.contains('/') => format!("https://{}", web_host(&host)),
-        _ => return None,
-    };
     let path = path.trim_matches('/');
-    Some((origin, path.strip_suffix(".git").unwrap_or(path)))
+    (scheme != "file" && !host.contains('/')).then_some((scheme, host, path.strip_suffix(".git").unwrap_or(path)))
 }
 
 /// Without the port of ssh. Some forges have a host of their own for ssh, and people give `github.com` aliases such as `github.com-work`.
@@ -180,7 +187,7 @@ mod tests {
             ("https://github.com/acme/web-shop", Some(false)),
             ("https://github.com/fork/web", Some(false)),
             ("https://github.com/my-acme/web", Some(false)),
-            ("https://gitlab.com/acme/api", Some(false)),
+            ("https://gitlab.com/acme/api", None),
             ("https://github.internal/acme/web", None),
             ("https://cache.example/mirrors/17", None),
             ("/srv/web", None),
@@ -189,6 +196,7 @@ mod tests {
         }
         let below_a_folder = "https://gitlab.example/git/acme/web/-/blob/main/1.md";
         assert_eq!(is_in_repository(below_a_folder, "git@gitlab.example:acme/web"), None);
+        assert_eq!(is_in_repository(below_a_folder, "git@gitlab.example:other/acme/web"), Some(false));
         assert_eq!(is_in_repository("https://acme.github.io/web/1.md", "git@github.com:acme/web"), None);
     }
 

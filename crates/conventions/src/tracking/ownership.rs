@@ -1,10 +1,11 @@
 //! Whether an artifact in the store was posted from this repository, or from another one that has a file with the same name.
 //!
-//! An artifact has a link to its file or a [`RemoteMark`], and the ids of its transitions name their commits.
+//! A run changes an artifact only with proof. That is the repository's name, in the artifact's link or its [`RemoteMark`]. Where an artifact
+//! has neither, it is the commits that the ids of its transitions name.
 
 use std::collections::BTreeSet;
 
-use plimsoll_domain::command_ids;
+use plimsoll_domain::timestamp::UnixNanos;
 
 use super::commits::Line;
 use super::ids;
@@ -15,24 +16,53 @@ use super::remote_mark::RemoteMark;
 use super::stored::{History, Stored};
 use super::timeline::Timeline;
 
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug)]
 pub enum Ownership {
-    /// It is from this repository, or `track` has posted nothing for it.
+    /// Its link leads to this repository, or `track` has posted nothing for it.
     Own,
     /// This link of it leads to another repository.
     Foreign { link: String },
     /// It was posted from a clone with another remote.
     OtherRemote,
-    /// It is from this repository only if that has one of these commits, which the tracked line lacks.
-    Unproven {
-        /// The first digits of each.
-        commits: BTreeSet<String>,
-        /// Whether its title or its link differs from that of the file.
-        looks_different: bool,
-    },
+    /// It was posted from a clone with a remote, and this one has none.
+    NoRemote,
+    /// It depends on which commits this repository has.
+    Open(Evidence),
 }
 
-/// `timeline` is `None` for a file that gives no transitions. `remote` is the URL of the clone's remote.
+/// What the store tells about the repository of an artifact. Each commit is given by its first digits.
+#[derive(Debug)]
+pub struct Evidence {
+    /// All that its transitions name.
+    pub commits: BTreeSet<String>,
+    /// The commit of its latest status.
+    latest: String,
+    latest_time: UnixNanos,
+    /// Whether its link or its mark has the owner and the name of this repository. Another host may have an unrelated one with those.
+    has_same_name: bool,
+    has_same_link: bool,
+    is_document: bool,
+    news: News,
+}
+
+/// What this run would post for an artifact.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum News {
+    Nothing,
+    EarlierStatuses,
+    Change,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Verdict {
+    /// The run may post, and may record its repository.
+    Proven,
+    /// The run may post, but it could be one of a fork.
+    Allowed,
+    Refused,
+}
+
+/// `timeline` is `None` for a file that gives no transitions. `remote` is the address of the repository.
 pub fn ownership(
     timeline: Option<&Timeline>,
     stored: &Stored,
@@ -41,49 +71,83 @@ pub fn ownership(
     links: Option<&Links>,
 ) -> Ownership {
     let Some(winner) = stored.winner() else { return Ownership::Own };
-    let metadata = || stored.visible.metadata.iter();
-    let link = metadata().find(|transition| transition.url.is_some()).filter(|one| command_ids::is_of_track(&one.id));
-    let link = link.and_then(|transition| transition.url.as_deref());
-    let other_link = link.filter(|link| links.is_none_or(|links| !links.could_give(link)));
-    // The link and the mark of a deleted file are never replaced, so they keep the former name of a renamed repository.
-    let is_link_current = timeline.is_none_or(|timeline| timeline.has_status() || timeline.status() != winner.status);
-    match (link.zip(remote).and_then(|(link, remote)| is_in_repository(link, remote)), other_link) {
-        (Some(true), _) => return Ownership::Own,
-        (Some(false), Some(link)) if is_link_current => return Ownership::Foreign { link: link.to_owned() },
+    let news = || timeline.map_or(News::Change, |timeline| news(timeline, stored, line, links));
+    let link = stored.tracked_link();
+    let has_same_link = link.zip(links).is_some_and(|(link, links)| links.could_give(link));
+    let by_link = link.zip(remote).and_then(|(link, remote)| is_in_repository(link, remote));
+    let own = remote.and_then(RemoteMark::of);
+    let recorded = RemoteMark::recorded(stored);
+    // With `--link`, a mirror can stand in for the repository that it links to.
+    let other_link = link.filter(|_| recorded.is_none() && !has_same_link);
+    let standing = recorded.or_else(|| RemoteMark::of_link(other_link?)).filter(RemoteMark::has_address);
+    let is_same = |standing| own.as_ref().is_some_and(|own| own.matches(standing));
+    let has_same_name = standing.as_ref().is_some_and(is_same) && (other_link.is_none() || by_link != Some(false));
+    // The link of a deleted file is never replaced, so it keeps the former name of a renamed repository.
+    let is_current = timeline.is_none_or(|timeline| timeline.has_status() || timeline.status() != winner.status);
+    match (standing, &own, other_link) {
+        (Some(_), _, _) if has_same_name || !is_current => {}
+        (Some(_), None, _) if news() == News::Change => return Ownership::NoRemote,
+        (Some(_), Some(_), Some(link)) => return Ownership::Foreign { link: link.to_owned() },
+        (Some(_), Some(_), None) => return Ownership::OtherRemote,
         _ => {}
     }
-    let has_same_mark = remote.and_then(RemoteMark::of).and_then(|mark| mark.matches(stored));
-    if has_same_mark == Some(false) && is_link_current {
-        return Ownership::OtherRemote;
-    }
-    let hidden = stored.retired.iter().map(|retired| &retired.hidden);
-    let has_other_link = links.is_some() && other_link.is_some();
-    // A fork has the early commits of its original, so only the commit of the latest status is proof. But an old checkout lacks that too.
-    let is_old_checkout = || timeline.is_some_and(|timeline| has_nothing_new(timeline, stored, line, links));
-    let counted = if !has_other_link && (has_same_mark == Some(true) || is_old_checkout()) { usize::MAX } else { 1 };
-    let commits: BTreeSet<&str> =
-        [&stored.visible].into_iter().chain(hidden).flat_map(commits_in).take(counted).collect();
-    if commits.is_empty() || commits.iter().any(|digits| line.find(digits).is_some()) {
-        return Ownership::Own;
-    }
-    let title = metadata().filter(|one| command_ids::is_of_track(&one.id)).find_map(|one| one.title.as_deref());
-    let title_in_git = timeline.and_then(|timeline| timeline.file.as_ref()?.title.as_ref());
-    let has_other_title = title.zip(title_in_git).is_some_and(|(title, in_git)| title != in_git.as_str());
-    Ownership::Unproven {
-        commits: commits.into_iter().map(str::to_owned).collect(),
-        looks_different: has_other_title || has_other_link,
+    let histories = || [&stored.visible].into_iter().chain(stored.retired.iter().map(|retired| &retired.hidden));
+    match histories().flat_map(commits_in).next() {
+        Some((latest, latest_time)) if by_link != Some(true) => Ownership::Open(Evidence {
+            commits: histories().flat_map(commits_in).map(|(digits, _)| digits.to_owned()).collect(),
+            latest: latest.to_owned(),
+            latest_time,
+            has_same_name,
+            has_same_link,
+            is_document: timeline.is_some(),
+            news: news(),
+        }),
+        _ => Ownership::Own,
     }
 }
 
-fn has_nothing_new(timeline: &Timeline, stored: &Stored, line: &Line, links: Option<&Links>) -> bool {
-    transitions(timeline, Some(stored)).iter().all(|transition| stored.find(&transition.id).is_some())
-        && metadata_transition(timeline, stored, line, links, Force::No).is_none()
-        && attribute_transitions(timeline, stored, line, Force::No).is_empty()
+/// One for each artifact of a run. `has` tells whether the repository has a commit. With `may_have_more`, a no only means that a shallow
+/// clone lacks the commit, and that its remote could not be asked.
+pub fn verdicts(all: &[Evidence], has: impl Fn(&str) -> bool, may_have_more: bool) -> Vec<Verdict> {
+    let unnamed = || all.iter().filter(|evidence| evidence.is_document && !evidence.has_same_name);
+    // A fork has the commits of the documents that have not changed since it was made. So it is known by the one that has changed last.
+    let newest = unnamed().max_by_key(|evidence| evidence.latest_time).map(|evidence| evidence.latest.as_str());
+    let changes_any = unnamed().any(|evidence| evidence.news != News::Nothing);
+    let verdict = |evidence: &Evidence| {
+        let is_newest = newest == Some(&evidence.latest);
+        let needs_proof = !evidence.has_same_name && (evidence.news != News::Nothing || (is_newest && changes_any));
+        let is_allowed = if needs_proof {
+            may_have_more && evidence.has_same_link
+        } else {
+            may_have_more || evidence.commits.iter().any(|digits| has(digits))
+        };
+        match has(&evidence.latest) {
+            true if newest.is_none_or(&has) => Verdict::Proven,
+            false if !is_allowed => Verdict::Refused,
+            _ => Verdict::Allowed,
+        }
+    };
+    all.iter().map(verdict).collect()
 }
 
-/// Those of the statuses come first, beginning with the latest.
-fn commits_in(history: &History) -> impl Iterator<Item = &str> {
-    let ids = history.statuses.iter().map(|one| &one.id).chain(history.metadata.iter().map(|one| &one.id));
+fn news(timeline: &Timeline, stored: &Stored, line: &Line, links: Option<&Links>) -> News {
+    let statuses = transitions(timeline, Some(stored));
+    let last_new = statuses.iter().rfind(|transition| stored.find(&transition.id).is_none());
+    let is_change = last_new.zip(stored.winner()).is_some_and(|(new, winner)| new.time >= winner.time)
+        || metadata_transition(timeline, stored, line, links, Force::No).is_some()
+        || !attribute_transitions(timeline, stored, line, Force::No).is_empty();
+    match last_new {
+        _ if is_change => News::Change,
+        Some(_) => News::EarlierStatuses,
+        None => News::Nothing,
+    }
+}
+
+/// Each with the time of its transition. Those of the statuses come first, beginning with the latest.
+fn commits_in(history: &History) -> impl Iterator<Item = (&str, UnixNanos)> {
+    let statuses = history.statuses.iter().map(|one| (&one.id, one.time));
+    let all = statuses.chain(history.metadata.iter().map(|one| (&one.id, one.time)));
     // Any writer can choose an id that begins like those of `track`.
-    ids.filter_map(|id| ids::commit_digits(id)).filter(|digits| digits.bytes().all(|digit| digit.is_ascii_hexdigit()))
+    all.filter_map(|(id, time)| Some((ids::commit_digits(id)?, time)))
+        .filter(|(digits, _)| digits.bytes().all(|digit| digit.is_ascii_hexdigit()))
 }

@@ -129,6 +129,12 @@ impl Stored {
         own.find_map(|transition| transition.attributes.get(name)).is_some_and(Value::is_array)
     }
 
+    /// Its link, if `track` has posted that.
+    pub(super) fn tracked_link(&self) -> Option<&str> {
+        let latest = self.visible.metadata.iter().find(|transition| transition.url.is_some())?;
+        latest.url.as_deref().filter(|_| command_ids::is_of_track(&latest.id))
+    }
+
     pub fn has_pending_ref(&self) -> bool {
         fold_refs(&self.visible.refs).values().any(Option::is_none)
     }

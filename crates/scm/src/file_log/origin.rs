@@ -3,6 +3,8 @@
 //! The checkout of a CI job is often detached, and lacks `origin/HEAD` or even `origin/main`. So the name of the default branch comes from
 //! the first of these that has it: the job, `origin/HEAD`, the remote itself, and the usual names.
 
+use std::path::Path;
+
 use super::FileLog;
 
 /// The names of default branches, the likeliest first.
@@ -62,7 +64,7 @@ impl FileLog {
             full.strip_prefix("refs/heads/").or_else(|| full.strip_prefix(&at_remote)).map(str::to_owned)
         };
         if let Some(remote) = &remote {
-            url = self.answer("config", &["--get", &format!("remote.{remote}.url")]).await;
+            url = self.url_of(remote).await;
             default = default.or(branch_of(self.answer("symbolic-ref", &["-q", &format!("{at_remote}HEAD")]).await));
         }
         let naming = ["--symbolic-full-name", "--verify", "--quiet", "--end-of-options", revision.unwrap_or("HEAD")];
@@ -111,6 +113,26 @@ impl FileLog {
     pub(super) async fn remote(&self) -> Option<String> {
         let remotes = self.answer("remote", &[]).await?;
         remotes.lines().find(|name| *name == "origin").or_else(|| remotes.lines().next()).map(str::to_owned)
+    }
+
+    async fn url_of(&self, remote: &str) -> Option<String> {
+        self.answer("config", &["--get", &format!("remote.{remote}.url")]).await
+    }
+
+    /// The address of the repository, perhaps with credentials. A clone of a folder, such as a job's mirror, has that of the folder's remote.
+    pub async fn address(&self) -> Option<String> {
+        let url = match self.remote().await {
+            Some(remote) => self.url_of(&remote).await?,
+            // A job can fetch from a URL without adding a remote.
+            None if self.branches("refs/heads/").await.is_empty() => self.last_fetch().await?.url,
+            None => return None,
+        };
+        let folder = Path::new(url.strip_prefix("file://").unwrap_or(&url));
+        if !folder.is_absolute() {
+            return Some(url);
+        }
+        let source = Self::open(folder, &self.head).await.ok()?;
+        source.url_of(&source.remote().await?).await
     }
 
     /// Reads `FETCH_HEAD`, which has lines such as `COMMIT<tab><tab>branch 'main' of URL`.

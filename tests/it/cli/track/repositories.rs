@@ -1,6 +1,6 @@
 //! Two repositories that have files with the same names.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use plimsoll_tests::cli::{Run, run};
 
@@ -172,5 +172,121 @@ fn shallow_clones_without_credentials_are_told_apart_by_their_remotes_until_one_
         assert_eq!(job(owner, "accepted", &[]).code, 0);
         assert_refused(&job(other, "rejected", &[]));
     }
+    assert_eq!(project.statuses(), ["a=accepted"]);
+}
+
+/// Commits these statuses, in files without a title.
+fn commit_untitled(project: &Project, statuses: &[(&str, &str)]) {
+    for (path, status) in statuses {
+        project.write(path, &format!("Status: {status}\n"));
+    }
+    project.commit(&[]);
+}
+
+/// A clone whose remote has this URL, and cannot be reached.
+fn clone_at(project: &Project, option: &str, url: &str) -> PathBuf {
+    let clone = project.clone_with(option);
+    project.git_in(&clone, &format!("remote set-url origin {url}"));
+    clone
+}
+
+#[test]
+fn a_shallow_clone_without_credentials_needs_proof_for_a_document_that_names_no_repository() {
+    let (first, second) = (Project::new(), Project::new());
+    commit_untitled(&first, &[("a.md", "draft")]);
+    first.track_all(&["*.md"]);
+    let job = |project: &Project, name: &str| {
+        first.track_in(&clone_at(project, "--depth=1", &format!("https://git.example/acme/{name}")), &["*.md"])
+    };
+    // A run that changes nothing passes, but does not make the document its own.
+    second.commit(&[]);
+    commit_untitled(&second, &[("a.md", "draft")]);
+    assert_eq!(job(&second, "api").code, 0);
+    commit_untitled(&second, &[("a.md", "rejected")]);
+    assert_refused(&job(&second, "api"));
+    assert_eq!(first.statuses(), ["a=draft"]);
+
+    // Its commit names the posted one as its parent. From then on, the remote is proof.
+    commit_untitled(&first, &[("a.md", "review")]);
+    assert_eq!(job(&first, "web").code, 0);
+    first.commit(&[]);
+    commit_untitled(&first, &[("a.md", "accepted")]);
+    assert_eq!(job(&first, "web").code, 0);
+    assert_eq!(first.statuses(), ["a=accepted"]);
+}
+
+#[test]
+fn the_first_run_with_proof_records_the_repository_against_copies_that_have_all_its_commits() {
+    let project = Project::new();
+    commit_untitled(&project, &[("a.md", "draft")]);
+    project.track_all(&["*.md"]);
+    let original = clone_at(&project, "--quiet", "https://git.example/acme/web");
+    for _ in 0..2 {
+        assert_eq!(project.track_in(&original, &["*.md"]).code, 0);
+    }
+    assert_eq!(run(&project.node.url, &["history", "a", "--all"]).lines().len(), 2);
+
+    commit_untitled(&project, &[("a.md", "rejected")]);
+    assert_refused(&project.track(&["*.md"]));
+    for fork in ["https://git.example/fork/web", "git@server:acme/api", "https://github.com/fork/web"] {
+        assert_refused(&project.track_in(&clone_at(&project, "--quiet", fork), &["*.md"]));
+    }
+    assert_eq!(project.statuses(), ["a=draft"]);
+    for moved in ["git@server:acme/web.git", "https://github.com/acme/web"] {
+        assert_eq!(project.track_in(&clone_at(&project, "--depth=1", moved), &["*.md"]).code, 0);
+    }
+    assert_eq!(project.statuses(), ["a=rejected"]);
+}
+
+#[test]
+fn a_copy_is_known_by_the_document_that_the_original_has_changed_since() {
+    let project = Project::new();
+    project.commit(&[("a.md", "draft"), ("b.md", "draft")]);
+    let copy = project.clone_with("--quiet");
+    project.git_in(&copy, "remote remove origin");
+    project.commit(&[("b.md", "accepted")]);
+    project.track_all(&["*.md"]);
+    std::fs::write(copy.join("a.md"), "Status: rejected\n").unwrap();
+    project.git_in(&copy, "commit --all --message reject");
+    assert_refused(&project.track_in(&copy, &["*.md"]));
+    assert_eq!(project.statuses(), ["a=draft", "b=accepted"]);
+}
+
+#[test]
+fn a_link_to_a_forge_keeps_out_copies_at_other_hosts_and_without_a_remote() {
+    let project = Project::new();
+    project.git(&["remote", "add", "origin", "https://github.com/acme/web"]);
+    project.commit(&[("a.md", "draft")]);
+    project.track_all(&["*.md"]);
+    project.commit(&[("a.md", "review")]);
+    assert_refused(&project.track_in(&clone_at(&project, "--quiet", "https://git.example/fork/web"), &["*.md"]));
+    let copy = project.clone_with("--quiet");
+    project.git_in(&copy, "remote remove origin");
+    assert_refused(&project.track_in(&copy, &["*.md"]));
+    // A clone of a folder is of the same repository as that folder.
+    assert_eq!(project.track_in(&project.clone_with("--depth=1"), &["*.md"]).code, 0);
+
+    // After one forced run, a hook on the server can post beside the clones.
+    assert_eq!(project.track_in(&copy, &["*.md", "--force"]).code, 0);
+    project.track_all(&["*.md"]);
+    std::fs::write(copy.join("a.md"), "Status: accepted\n").unwrap();
+    project.git_in(&copy, "commit --all --message accept");
+    assert_eq!(project.track_in(&copy, &["*.md"]).code, 0);
+    assert_eq!(project.statuses(), ["a=accepted"]);
+}
+
+#[test]
+fn a_shallow_clone_without_credentials_is_known_by_its_link() {
+    let project = Project::new();
+    let with_link = |name: &str, folder: &Path| {
+        project.track_in(folder, &["*.md", "--link", &format!("https://git.example/{name}/{{path}}")])
+    };
+    project.commit(&[("a.md", "draft")]);
+    assert_eq!(with_link("web", &project.root()).code, 0);
+    project.commit(&[]);
+    project.commit(&[("a.md", "accepted")]);
+    let job = clone_at(&project, "--depth=1", "https://git.example/acme/web");
+    assert_refused(&with_link("api", &job));
+    assert_eq!(with_link("web", &job).code, 0);
     assert_eq!(project.statuses(), ["a=accepted"]);
 }

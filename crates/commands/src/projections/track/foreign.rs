@@ -1,47 +1,79 @@
 //! Finds the artifacts that another repository has posted under the ids of this one's files.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use plimsoll_conventions::tracking::{Line, Ownership, Stored, ownership};
+use plimsoll_conventions::tracking::{Evidence, Line, Ownership, Stored, Verdict, ownership, verdicts};
 
 use super::repository::Repository;
 use crate::failure::Failure;
 
-/// Each such artifact of `stored`, with the sign of it as the end of a sentence.
-pub(super) async fn find(repository: &Repository, stored: &BTreeMap<String, Stored>) -> BTreeMap<String, String> {
-    let Repository { timelines, line, links, remote, log } = repository;
+/// The artifacts that are not proven to be from this repository.
+#[derive(Default)]
+pub(super) struct Findings {
+    /// Each with the sign of it, as the end of a sentence.
+    pub(super) foreign: BTreeMap<String, String>,
+    /// The run may go on with these, but must not record them as its own.
+    pub(super) unproven: BTreeSet<String>,
+}
+
+pub(super) async fn find(repository: &Repository, stored: &BTreeMap<String, Stored>) -> Findings {
+    let Repository { timelines, line, links, remote, .. } = repository;
     let timelines = BTreeMap::from_iter(timelines.artifacts.iter().map(|timeline| (&timeline.artifact, timeline)));
-    let (mut foreign, mut unproven) = (BTreeMap::new(), Vec::new());
+    let (mut findings, mut open_ids, mut open) = (Findings::default(), Vec::new(), Vec::new());
     for (id, stored) in stored {
-        match ownership(timelines.get(id).copied(), stored, line, remote.as_deref(), links.as_ref()) {
-            Ownership::Own => {}
-            Ownership::Foreign { link } => drop(foreign.insert(id.clone(), format!("its link is {link}"))),
-            Ownership::OtherRemote => drop(foreign.insert(id.clone(), "it was posted from another remote".to_owned())),
-            Ownership::Unproven { commits, looks_different } => unproven.push((id, commits, looks_different)),
+        let sign = match ownership(timelines.get(id).copied(), stored, line, remote.as_deref(), links.as_ref()) {
+            Ownership::Own => continue,
+            Ownership::Open(evidence) => {
+                open_ids.push(id.clone());
+                open.push(evidence);
+                continue;
+            }
+            Ownership::Foreign { link } => format!("its link is {link}"),
+            Ownership::OtherRemote => "it was posted from another remote".to_owned(),
+            Ownership::NoRemote => "it was posted from a clone with a remote, and this one has none".to_owned(),
+        };
+        findings.foreign.insert(id.clone(), sign);
+    }
+    let (verdicts, sign) = judge_by_commits(repository, &open).await;
+    for (id, verdict) in open_ids.into_iter().zip(verdicts) {
+        match verdict {
+            Verdict::Proven => {}
+            Verdict::Allowed => drop(findings.unproven.insert(id)),
+            Verdict::Refused => drop(findings.foreign.insert(id, sign.to_owned())),
         }
     }
-    if unproven.is_empty() {
-        return foreign;
+    findings
+}
+
+/// Looks for the commits in the tracked line, then in the whole clone, and then at the remote, until nothing is refused.
+/// Also returns the sign for those that are.
+async fn judge_by_commits(
+    Repository { line, log, .. }: &Repository,
+    open: &[Evidence],
+) -> (Vec<Verdict>, &'static str) {
+    let judge = |others: &[&Line], may_have_more| {
+        verdicts(open, |digits| others.iter().chain([&line]).any(|known| known.find(digits).is_some()), may_have_more)
+    };
+    let lacking = "this repository lacks the commit of its status";
+    let by_line = judge(&[], false);
+    if !by_line.contains(&Verdict::Refused) {
+        return (by_line, lacking);
     }
-    let in_clone = log.commits_among(unproven.iter().flat_map(|(_, commits, _)| commits)).await;
-    let in_clone = Line::new(in_clone.unwrap_or_default());
-    unproven.retain(|(_, commits, _)| commits.iter().all(|digits| in_clone.find(digits).is_none()));
-    if unproven.is_empty() {
-        return foreign;
+    let in_clone = log.commits_among(open.iter().flat_map(|evidence| &evidence.commits)).await;
+    let in_clone = Line::new([in_clone.unwrap_or_default(), log.parents_cut_off().await].concat());
+    let by_clone = judge(&[&in_clone], false);
+    if !by_clone.contains(&Verdict::Refused) {
+        return (by_clone, lacking);
     }
-    let at_remote = log.commits_at_remote().await.map(Line::new);
-    for (id, commits, looks_different) in unproven {
-        let sign = match &at_remote {
-            Some(at_remote) if commits.iter().any(|digits| at_remote.find(digits).is_some()) => continue,
-            None if log.is_shallow() && !looks_different => continue,
-            None if log.is_shallow() => {
-                "its title or link differs, and this shallow clone lacks the commit of its status"
-            }
-            _ => "this repository lacks the commit of its status",
-        };
-        foreign.insert(id.clone(), sign.to_owned());
+    match log.commits_at_remote().await {
+        Some(at_remote) => (judge(&[&in_clone, &Line::new(at_remote)], false), lacking),
+        None if log.is_shallow() => (
+            judge(&[&in_clone], true),
+            "this shallow clone lacks the commit of its status, and cannot ask its remote. \
+            If it is the same repository, run track once in a full clone",
+        ),
+        None => (by_clone, lacking),
     }
-    foreign
 }
 
 /// `others` counts the further artifacts of another repository.
@@ -50,6 +82,8 @@ pub(super) fn refusal(id: &str, sign: &str, others: usize) -> Failure {
     let advice = "Give this repository its own ids with --prefix, such as --prefix api/. \
         If it was renamed, is a fork that takes over, or has a rewritten history, run once with --force";
     Failure::Refused {
-        detail: format!("nothing was posted, because {id:?}{others} is from another repository: {sign}. {advice}"),
+        detail: format!(
+            "nothing was posted, because {id:?}{others} seems to be from another repository: {sign}. {advice}"
+        ),
     }
 }

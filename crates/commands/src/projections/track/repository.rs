@@ -29,7 +29,7 @@ pub(super) struct Repository {
     pub(super) line: Line,
     /// `None` if the address of its files is not known.
     pub(super) links: Option<Links>,
-    /// The URL of the remote, perhaps with credentials.
+    /// The address of the repository, perhaps with credentials.
     pub(super) remote: Option<String>,
     pub(super) log: FileLog,
 }
@@ -107,7 +107,8 @@ impl Repository {
             report.task_lists(&pathspec);
         }
         let links = arguments.link.clone().or_else(|| Links::at_forge(origin.url.as_ref()?, origin.branch.as_deref()));
-        Ok((Self { timelines, line: Line::new(line), links, remote: origin.url, log: reader.log }, stored))
+        let remote = reader.log.address().await;
+        Ok((Self { timelines, line: Line::new(line), links, remote, log: reader.log }, stored))
     }
 }
 
