@@ -12,13 +12,16 @@ permissions:
 jobs:
   long:
     # It needs more disk space than a standard runner promises.
-    runs-on: ${{ vars.LARGE_RUNNER || 'ubuntu-24.04' }}
+    if: vars.LARGE_RUNNER != ''
+    runs-on: ${{ vars.LARGE_RUNNER }}
     container:
       image: rust:1.95-bookworm
       # The tests mount disks, create network namespaces, and leave orphans that must be reaped.
-      options: --privileged --init
+      # With cgroups v2, pods get no controllers below a cgroup that has processes, except for the host's root.
+      options: --privileged --init --cgroupns=host
       # Without the host's /dev, a new loop device would have no file.
-      volumes: ["/dev:/dev", "/lib/modules:/lib/modules:ro"]
+      # The container's own /tmp is an overlay, on which containerd cannot mount the root of a pod.
+      volumes: ["/dev:/dev", "/lib/modules:/lib/modules:ro", "tests-tmp:/tmp"]
     timeout-minutes: 360
     steps:
       - uses: actions/checkout@v5
@@ -28,7 +31,7 @@ jobs:
       - uses: actions/setup-node@v5
         with:
           node-version: 22
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
@@ -42,6 +45,8 @@ jobs:
           path: target/verify/*.log
 
   seeds:
+    # A private repository would pay for about 10,000 minutes a month.
+    if: github.event_name == 'workflow_dispatch' || !github.event.repository.private
     runs-on: ubuntu-24.04
     container: rust:1.95-bookworm
     # The build, five hours of seeds, and the last batch.
