@@ -137,6 +137,7 @@ const SERVED_WITH_ONLY_PROJECTIONS: [&str; 19] = [
     "statuses",
     "status-groups",
     "attribute-values",
+    "attribute-names",
     "conflicts",
     "retirements",
     "activity",

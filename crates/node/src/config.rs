@@ -101,6 +101,8 @@ pub struct Config {
     pub engine: Option<EngineKind>,
     /// Bytes of memory for caches; `None` for the default of the engine.
     pub cache_bytes: Option<u64>,
+    /// Memory for the indexes of lists.
+    pub index_bytes: u64,
     /// The largest accepted difference between clocks.
     pub drift_max: Duration,
     /// The API tokens of clients.
@@ -411,6 +413,7 @@ impl Config {
                 retention: self.retention,
                 cursor_cache_bytes: cache_bytes / 3,
                 head_cache_bytes: cache_bytes / 2,
+                index_bytes: self.index_bytes,
                 tenant_transitions_max: unless_zero(self.tenant_transitions_max),
                 tenant_bytes_max: unless_zero(self.tenant_bytes_max),
                 reserve_bytes: self.reserve_bytes,

@@ -383,6 +383,7 @@ fn store_options(options: &ProjectionOptions, platform: &Platform, clock: &NodeC
         drift_max: options.drift_max,
         cursor_cache_bytes: options.cursor_cache_bytes,
         head_cache_bytes: options.head_cache_bytes,
+        index_bytes: options.index_bytes,
         tenant_facts_max: options.tenant_transitions_max,
         tenant_bytes_max: options.tenant_bytes_max,
         retention: options.retention,

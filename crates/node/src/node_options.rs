@@ -92,6 +92,8 @@ pub struct ProjectionOptions {
     pub cursor_cache_bytes: u64,
     /// Bytes of memory for what the next write of an artifact must know.
     pub head_cache_bytes: u64,
+    /// Bytes of memory for the indexes of lists.
+    pub index_bytes: u64,
     /// Transitions that one tenant may keep, without undone ones.
     pub tenant_transitions_max: u64,
     /// Bytes of them one tenant may keep.

@@ -191,8 +191,9 @@ fn show(
         });
         let summary = summary(status, differences);
         let seeds = seed_lines(status);
+        let advice = status.advice.as_ref().map(|advice| format!("\n{advice}")).unwrap_or_default();
         Lines::of(&format!(
-            "{}\n\n{summary}{seeds}{}{}{}{}",
+            "{}\n\n{summary}{seeds}{advice}{}{}{}{}",
             tables(status, differences, listing),
             ledger
                 .as_deref()
@@ -497,6 +498,7 @@ mod tests {
             cluster: Some("c".to_owned()),
             cluster_id: None,
             trouble: None,
+            advice: None,
             cut: false,
             peer: Some("eu.example:7172".to_owned()),
             version: "0.1.0".to_owned(),

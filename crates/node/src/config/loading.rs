@@ -163,6 +163,7 @@ impl Config {
             runs_only_projections: false,
             engine: None,
             cache_bytes: None,
+            index_bytes: 0,
             drift_max: Duration::ZERO,
             tokens: Vec::new(),
             issuers: Vec::new(),

@@ -236,6 +236,9 @@ bugs! {
     /// A purge leaves undone and erased transitions as they are. Breaks *purged*.
     /// Needs such a transition in an artifact that stays deleted for twice the retention.
     PurgeKeepsValues = "purge-keeps-values",
+    /// The index of lists keeps an artifact under its old status. Breaks *listed*.
+    /// Needs a filtered list or a count, then a change of a status, and then another such read at the same node.
+    IndexKeepsOldStatus = "index-keeps-old-status",
 }
 
 impl fmt::Display for Bug {

@@ -8,7 +8,6 @@ mod metrics;
 pub mod plane;
 mod purging;
 pub mod routes;
-pub mod shared_scans;
 
 use plimsoll_wire::problem::Problem;
 

@@ -25,6 +25,8 @@ pub struct Options {
     /// Bytes of memory for the heads the writer met lately, which it needs to decide the next write: some 500 bytes an
     /// artifact. A sixteenth of it is for the filter of transition ids.
     pub head_cache_bytes: u64,
+    /// Bytes of memory for the indexes of lists, of all tenants together. What does not fit is scanned.
+    pub index_bytes: u64,
     /// Transitions one tenant may keep, without undone ones and remainders.
     pub tenant_facts_max: u64,
     /// Bytes of facts one tenant may keep, as stored in the log; indexes come on top.
@@ -57,6 +59,7 @@ impl Options {
             drift_max: Duration::from_millis(500),
             cursor_cache_bytes: 1 << 20,
             head_cache_bytes: 1 << 20,
+            index_bytes: 64 << 20,
             tenant_facts_max: u64::MAX,
             tenant_bytes_max: u64::MAX,
             retention: Duration::MAX,
@@ -76,6 +79,7 @@ impl fmt::Debug for Options {
             .field("drift_max", &self.drift_max)
             .field("cursor_cache_bytes", &self.cursor_cache_bytes)
             .field("head_cache_bytes", &self.head_cache_bytes)
+            .field("index_bytes", &self.index_bytes)
             .field("tenant_facts_max", &self.tenant_facts_max)
             .field("tenant_bytes_max", &self.tenant_bytes_max)
             .field("reserve_bytes", &self.reserve_bytes)

@@ -5,7 +5,7 @@
 //! | to see | open |
 //! |---|---|
 //! | what an artifact's state is | `projections` |
-//! | lists | `pages` |
+//! | lists and counts | `lists` |
 //! | an artifact's transitions, also after its retirement | `history` |
 //! | an artifact at an earlier time | `past` |
 //! | who wrote what, and how it is taken back | `write_log`, `repairs`, `undelete` |
@@ -25,6 +25,7 @@ pub(crate) mod commit;
 mod compaction;
 mod compaction_schedule;
 pub(crate) mod conflicts;
+mod copies;
 mod cursor_cache;
 pub(crate) mod feed;
 mod health;
@@ -33,6 +34,7 @@ pub(crate) mod history_walk;
 mod horizon;
 mod knowledge;
 pub(crate) mod layout;
+mod lists;
 pub(crate) mod notes;
 pub(crate) mod packed_facts;
 pub(crate) mod pages;
@@ -43,13 +45,14 @@ pub(crate) mod purging;
 pub(crate) mod range_fingerprints;
 mod recoveries;
 mod remainders;
+mod repair_notes;
 mod repairs;
 mod restored;
 mod runs;
-mod scans;
 pub(crate) mod shared;
-mod sorted;
+mod summary;
 mod undelete;
+mod unknown;
 mod upgrade;
 mod write_log;
 
@@ -63,16 +66,22 @@ pub use compaction::{CompactionCounts, CompactionState};
 pub use cursor_cache::{Cursor, CursorEntry, Presence};
 pub use feed::{ArtifactState, Change, Changes, FactPage, Stamps};
 pub use history::{Past, Retirement, Undone};
+pub use lists::budget::IndexStatistics;
+pub use lists::census::{Census, Folder, GroupCount, TextCensus};
+pub use lists::listed::Field;
+pub use lists::probe::{Finding, Probe};
+pub use lists::row_cache::Row;
+pub use lists::rows::{ListPage, ListPlace, PageRequest};
 pub use notes::NOTE_BYTES_MAX;
-pub use pages::{ListFilter, ListPage, PAGE_ROWS_MAX, Page, ScanObserver, Summary};
-pub use past::{AsOf, Then, UnknownArtifacts};
+pub use pages::{PAGE_ROWS_MAX, Page};
+pub use past::{AsOf, Then};
 pub use position::{NotAPosition, Position};
 pub use projections::{Enqueued, Projections, Whole};
 pub use remainders::{PurgeNeeds, Remainder};
-pub use repairs::{Example, RepairJob, RepairMode, RepairStep};
-pub use scans::{Census, Folder, GroupCount, SCANNED_MAX, ValueCensus};
+pub use repairs::{Example, ExampleState, RepairJob, RepairMode, RepairStep};
 pub use shared::{ConflictCounts, Progress};
-pub use sorted::{SinceKey, SinceOrder};
+pub use summary::Summary;
 pub use undelete::{Undelete, Undeleted};
+pub use unknown::UnknownArtifacts;
 pub use upgrade::CorrectedAges;
 pub use write_log::{LogOrder, LogPage, Logged};

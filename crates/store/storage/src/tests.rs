@@ -6,7 +6,7 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use plimsoll_domain::id::{ArtifactId, Author, NodeId, Status, TenantId, TransitionId};
-use plimsoll_domain::projection::{Draft, Expectation, RefDraft, Refusal, Submission, Token};
+use plimsoll_domain::projection::{Draft, Expectation, ListFilter, ListOrder, RefDraft, Refusal, Submission, Token};
 use plimsoll_domain::timestamp::UnixNanos;
 
 use crate::engine::memory::Memory;
@@ -18,7 +18,7 @@ use crate::projection::commit::writer::Writer;
 use crate::projection::feed::FactPage;
 use crate::projection::position::Position;
 use crate::projection::projections::Projections;
-use crate::projection::{ArtifactState, Changes, ListFilter};
+use crate::projection::{ArtifactState, Changes, ListPage, PageRequest};
 use crate::{Accepted, StoredIdentity};
 
 mod anti_entropy;
@@ -37,6 +37,8 @@ mod hangs;
 mod histories;
 mod hooked;
 mod invariants;
+mod list_laws;
+mod lists;
 mod notes;
 mod order;
 mod packs;
@@ -133,6 +135,25 @@ impl Fixture {
 
     async fn token(&self, id: &str) -> Option<Token> {
         self.projections.cursor(&self.tenant, &artifact(id)).await.unwrap().map(|cursor| cursor.token)
+    }
+
+    /// The first page by id.
+    async fn list(&self, filter: ListFilter) -> Result<ListPage, ReadError> {
+        let request = PageRequest { order: ListOrder::BY_ID, after: None, limit: 9 };
+        self.projections.list(&self.tenant, &Arc::new(filter), request).await
+    }
+
+    /// The ids on each page of a list.
+    async fn pages(&self, filter: ListFilter, order: &str, limit: usize) -> Vec<Vec<String>> {
+        let filter = Arc::new(filter);
+        let mut request = PageRequest { order: ListOrder::parse(order).unwrap(), after: None, limit };
+        let mut pages = Vec::new();
+        while pages.is_empty() || request.after.is_some() {
+            let page = self.projections.list(&self.tenant, &filter, request.clone()).await.unwrap();
+            pages.push(page.items.iter().map(|row| row.artifact.to_string()).collect());
+            request.after = page.next;
+        }
+        pages
     }
 
     /// Closes the store and waits for the writer.

@@ -28,6 +28,9 @@ pub struct DocumentPath<'a> {
 }
 
 impl<'a> DocumentPath<'a> {
+    /// What the prefix before a path ends with.
+    pub const SEPARATORS: [char; 2] = ['/', ':'];
+
     /// `None` unless the text ends with the extension of a document.
     pub fn parse(text: &'a str) -> Option<Self> {
         let (stem, extension) = text.trim_start_matches("./").rsplit_once('.')?;
@@ -37,7 +40,7 @@ impl<'a> DocumentPath<'a> {
 
     /// Whether an id is this path behind a prefix, such as `web/` or `web:`.
     pub fn is_end_of(self, id: &str) -> bool {
-        id.strip_suffix(self.stem).is_some_and(|prefix| prefix.ends_with(['/', ':']))
+        id.strip_suffix(self.stem).is_some_and(|prefix| prefix.ends_with(Self::SEPARATORS))
     }
 }
 

@@ -2,11 +2,12 @@
 
 use std::cmp::Reverse;
 use std::slice;
+use std::sync::Arc;
 
 use plimsoll_conventions::history::has_version;
 use plimsoll_domain::digest::Digest;
 use plimsoll_domain::id::ArtifactId;
-use plimsoll_domain::projection::{Conditions, GroupFilter, REMOVED};
+use plimsoll_domain::projection::{Conditions, GroupFilter, ListFilter, ListOrder, REMOVED, SearchText};
 use plimsoll_ledger_domain::directives::{Directive, DirectiveId};
 use plimsoll_ledger_domain::packages::{Facet, Package, PackageName};
 use plimsoll_ledger_domain::whereabouts::{
@@ -15,13 +16,15 @@ use plimsoll_ledger_domain::whereabouts::{
 use plimsoll_ledger_storage::LedgerError;
 use plimsoll_ledger_wire::http::v1::{MatchKind, WhereMatch};
 use plimsoll_server::http::error::ApiError;
-use plimsoll_storage::projection::{ListFilter, PAGE_ROWS_MAX, SCANNED_MAX, Whole};
+use plimsoll_storage::projection::{PageRequest, Whole};
 
 use super::asked_change::number_of;
 use super::lookup::{Lookup, pull_request_of};
 
 /// The most matches that are listed.
 pub(super) const MATCHES_MAX: usize = 100;
+
+const IDS_PER_PAGE: usize = 1_000;
 
 /// A thing that a text names. A directive or an artifact that has pull requests stands for those pull requests.
 #[derive(Debug)]
@@ -75,22 +78,26 @@ pub(super) async fn search(lookup: &Lookup<'_>, text: &str) -> Result<Matches, A
     Ok(matches)
 }
 
-/// The artifacts whose ids end with a path, unless they are removed. It finds none if there are too many ids to read them all.
+/// The artifacts whose ids end with a path, unless they are removed.
 async fn ending_with(lookup: &Lookup<'_>, path: DocumentPath<'_>) -> Result<Vec<ArtifactId>, ApiError> {
     let conditions = Conditions { except_groups: vec![GroupFilter::new(REMOVED)], ..Conditions::NONE };
-    let filter = ListFilter { conditions: &conditions, ..ListFilter::default() };
     let mut found = Vec::new();
-    let mut after = None;
-    for _ in 0..SCANNED_MAX / PAGE_ROWS_MAX {
-        let is_wanted = |id: &str| path.is_end_of(id);
-        let page = lookup.projections.list(lookup.tenant, filter, is_wanted, after.as_ref(), MATCHES_MAX).await?;
-        found.extend(page.items.into_iter().map(|summary| summary.artifact));
-        after = page.next;
-        if after.is_none() || found.len() >= MATCHES_MAX {
-            return Ok(found);
+    for separator in DocumentPath::SEPARATORS {
+        let search = SearchText::new(Some(&format!("{separator}{}", path.stem)));
+        let filter = Arc::new(ListFilter { conditions: conditions.clone(), search, ..ListFilter::default() });
+        let mut request = PageRequest { order: ListOrder::BY_ID, after: None, limit: IDS_PER_PAGE };
+        loop {
+            let page = lookup.projections.list(lookup.tenant, &filter, request.clone()).await?;
+            found.extend(page.items.iter().map(|row| &row.artifact).filter(|id| path.is_end_of(id.as_str())).cloned());
+            request.after = page.next;
+            if request.after.is_none() || found.len() >= MATCHES_MAX {
+                break;
+            }
         }
     }
-    Ok(Vec::new())
+    found.sort_unstable();
+    found.truncate(MATCHES_MAX);
+    Ok(found)
 }
 
 fn is_same_pull_request(one: &PullRequestId, other: &PullRequestId) -> bool {

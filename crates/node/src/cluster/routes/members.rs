@@ -18,7 +18,7 @@ use plimsoll_ledger_server::ledger::node_ledger::consensus_of;
 use plimsoll_server::http::app::App;
 use plimsoll_server::http::error::{ApiError, invalid};
 use plimsoll_server::http::extract::{NoQuery, Operator, Query, any_text};
-use plimsoll_server::http::probes::trouble;
+use plimsoll_server::http::probes::{advice, trouble};
 use plimsoll_server::http::response::json;
 use plimsoll_server::{parameters, problems};
 use plimsoll_wire::http::v1::{
@@ -111,6 +111,7 @@ pub(super) async fn get_cluster(
         cluster: app.cluster.as_ref().map(|cluster| cluster.name().to_string()),
         cluster_id: app.cluster.as_ref().map(|cluster| cluster.id().to_string()),
         trouble: trouble(&app),
+        advice: advice(&app),
         cut: app.cluster.as_ref().is_some_and(Cluster::is_cut),
         peer: here.map(|here| here.peer),
         version: overview.settings.version.clone(),

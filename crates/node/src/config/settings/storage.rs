@@ -41,6 +41,16 @@ pub(super) const SETTINGS: &[Setting] = &[
         set: |config, text| number(text, 8, 1 << 20).map(|mib| config.cache_bytes = Some(mib * MIB)),
     },
     Setting {
+        key: "index_mib",
+        value: "MIB",
+        default: "384",
+        meaning: "The most memory for the indexes of lists and counts, of all tenants together, from 0 to 1048576 MiB. A node uses it \
+                  only for the tenants, attributes and orders that are read. The default holds a million ordinary artifacts. What does \
+                  not fit is answered by a scan, which is as complete but much slower, and `plimsoll status` then says so.",
+        has_flag: true,
+        set: |config, text| number(text, 0, 1 << 20).map(|mib| config.index_bytes = mib * MIB),
+    },
+    Setting {
         key: "reserve_mib",
         value: "MIB",
         default: "64",

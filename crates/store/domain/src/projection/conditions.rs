@@ -5,7 +5,7 @@ use super::group::status_group;
 use crate::id::Status;
 
 /// An artifact must meet all of these. An empty field sets no condition.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Conditions {
     /// Its status is one of these.
     pub statuses: Vec<Status>,
@@ -26,6 +26,16 @@ pub struct Conditions {
 pub struct GroupFilter {
     pub spelling: String,
     pub group: String,
+}
+
+/// One of the conditions for attributes. A scan tests it for each artifact, and an index looks up the artifacts of each value.
+#[derive(Debug, Clone, Copy)]
+pub enum AttributeCondition<'a> {
+    /// At least one of these matches.
+    AnyOf(&'a [AttributeFilter]),
+    Not(&'a AttributeFilter),
+    /// The attribute has no text.
+    Without(&'a AttributeName),
 }
 
 impl GroupFilter {
@@ -63,18 +73,30 @@ impl Conditions {
     }
 
     pub fn allow_status(&self, status: &Status) -> bool {
-        if !self.statuses.is_empty() && !self.statuses.contains(status) {
-            return false;
-        }
-        if self.except_statuses.contains(status) {
-            return false;
-        }
-        if self.groups.is_empty() && self.except_groups.is_empty() {
-            return true;
-        }
-        let group = status_group(status.as_str());
-        let is_among = |filters: &[GroupFilter]| filters.iter().any(|filter| filter.group == group);
-        (self.groups.is_empty() || is_among(&self.groups)) && !is_among(&self.except_groups)
+        self.allow_status_in(status.as_str().as_bytes(), status_group(status.as_str()).as_bytes())
+    }
+
+    /// The same for a caller that knows the group of the status.
+    pub fn allow_status_in(&self, status: &[u8], group: &[u8]) -> bool {
+        let is_one_of = |statuses: &[Status]| statuses.iter().any(|other| other.as_str().as_bytes() == status);
+        let is_in = |filters: &[GroupFilter]| filters.iter().any(|filter| filter.group.as_bytes() == group);
+        (self.statuses.is_empty() || is_one_of(&self.statuses))
+            && !is_one_of(&self.except_statuses)
+            && (self.groups.is_empty() || is_in(&self.groups))
+            && !is_in(&self.except_groups)
+    }
+
+    /// The conditions for attributes, which must all hold.
+    pub fn for_attributes(&self) -> impl Iterator<Item = AttributeCondition<'_>> {
+        let wanted = self.attributes.iter().map(|alternatives| AttributeCondition::AnyOf(alternatives));
+        let unwanted = self.except_attributes.iter().map(AttributeCondition::Not);
+        wanted.chain(unwanted).chain(self.without_attributes.iter().map(AttributeCondition::Without))
+    }
+
+    /// The names in those conditions, with repetitions.
+    pub fn attribute_names(&self) -> impl Iterator<Item = &AttributeName> {
+        let filters = self.attributes.iter().flatten().chain(&self.except_attributes);
+        filters.map(|filter| &filter.name).chain(&self.without_attributes)
     }
 
     /// `texts` gives the name with each of the [texts](super::AttributeValue::texts) of an artifact's attributes.
@@ -82,11 +104,11 @@ impl Conditions {
     where
         Texts: Iterator<Item = (&'a str, &'a str)>,
     {
-        let has_match = |filters: &[AttributeFilter]| filters.iter().any(|filter| filter.matches(texts()));
-        let has_value = |name: &AttributeName| texts().any(|(other, _)| other == name.as_str());
-        self.attributes.iter().all(|alternatives| has_match(alternatives))
-            && !has_match(&self.except_attributes)
-            && !self.without_attributes.iter().any(has_value)
+        self.for_attributes().all(|condition| match condition {
+            AttributeCondition::AnyOf(filters) => filters.iter().any(|filter| filter.matches(texts())),
+            AttributeCondition::Not(filter) => !filter.matches(texts()),
+            AttributeCondition::Without(name) => texts().all(|(other, _)| other != name.as_str()),
+        })
     }
 }
 

@@ -1,5 +1,6 @@
 //! The search for a text in ids, titles and attributes.
 
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use unicode_normalization::UnicodeNormalization as _;
@@ -20,7 +21,7 @@ impl SearchTerm {
         let words = text.split_whitespace().map(|word| word.trim_matches(PUNCTUATION));
         let mut words: BTreeSet<String> = words.filter(|word| !word.is_empty()).map(str::to_owned).collect();
         if words.is_empty() {
-            words.insert(text);
+            words.insert(text.into_owned());
         }
         Self(words)
     }
@@ -28,7 +29,50 @@ impl SearchTerm {
     /// Whether each word is in one of the texts.
     pub fn matches<'a>(&self, texts: impl IntoIterator<Item = &'a str>) -> bool {
         let texts = Vec::from_iter(texts.into_iter().map(folded));
-        self.0.iter().all(|word| texts.iter().any(|text| has_word(text, word)))
+        self.words().all(|word| texts.iter().any(|text| word.is_in(text)))
+    }
+
+    pub fn words(&self) -> impl Iterator<Item = SearchWord<'_>> {
+        self.0.iter().map(|word| SearchWord(word))
+    }
+}
+
+/// One word of a [`SearchTerm`].
+#[derive(Debug, Clone, Copy)]
+pub struct SearchWord<'a>(&'a str);
+
+impl<'a> SearchWord<'a> {
+    /// Takes a text that is [`folded`].
+    pub fn is_in(self, text: &str) -> bool {
+        has_word(text, self.0)
+    }
+
+    /// A folded text that has the word contains each of these.
+    pub fn parts(self) -> impl Iterator<Item = &'a str> {
+        self.0.split(SEPARATORS)
+    }
+
+    /// Whether it has one part, so that each text which contains that part has the word.
+    pub fn is_plain(self) -> bool {
+        !self.0.contains(SEPARATORS)
+    }
+}
+
+/// Matches the names that contain a text, in any letter case. The default matches all.
+#[derive(Debug, Clone, Default)]
+pub struct SearchText(String);
+
+impl SearchText {
+    pub fn new(text: Option<&str>) -> Self {
+        Self(lowercase(text.unwrap_or_default()).into_owned())
+    }
+
+    pub const fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub fn matches(&self, name: &str) -> bool {
+        self.is_empty() || lowercase(name).contains(&self.0)
     }
 }
 
@@ -51,9 +95,19 @@ fn after_part<'a>(text: &'a str, part: &str) -> Option<&'a str> {
     text.strip_prefix(part)
 }
 
-/// Greek has two small sigmas, depending on the position in a word, and a term may end anywhere.
-fn folded(text: &str) -> String {
-    if text.is_ascii() { text.to_ascii_lowercase() } else { text.to_lowercase().replace('ς', "σ").nfc().collect() }
+/// A text in the letter case and the Unicode form in which a [`SearchTerm`] compares it.
+pub fn folded(text: &str) -> Cow<'_, str> {
+    if text.is_ascii() { lowercase(text) } else { Cow::Owned(lowercase(text).nfc().collect()) }
+}
+
+/// Greek has two small sigmas, depending on the position in a word, and a search may end anywhere.
+fn lowercase(text: &str) -> Cow<'_, str> {
+    if !text.is_ascii() {
+        return text.to_lowercase().replace('ς', "σ").into();
+    }
+    // Without an early exit, the compiler tests many bytes at once.
+    let has_capitals = text.bytes().fold(false, |has_one, byte| has_one | byte.is_ascii_uppercase());
+    if has_capitals { text.to_ascii_lowercase().into() } else { text.into() }
 }
 
 #[cfg(test)]

@@ -3,6 +3,8 @@
 //! Numbers come first, by their size. Texts follow, ignoring case, and a run of digits within one counts as a number: `3.9` comes before
 //! `3.10`. A list is ordered by its items. Artifacts without a value come last in both directions.
 
+use crate::timestamp::UnixNanos;
+
 /// Values that agree this far count as equal. The key is a part of the address of the next page.
 const KEY_BYTES_MAX: usize = 256;
 
@@ -14,7 +16,7 @@ const NO_VALUE: u8 = u8::MAX;
 const END: u8 = 0;
 const END_OF_ITEM: u8 = 1;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SortDirection {
     Ascending,
     Descending,
@@ -42,6 +44,16 @@ impl SortKey {
         let mut key = vec![NUMBER];
         key.extend(rising.to_be_bytes());
         Self::directed(key, direction)
+    }
+
+    pub fn of_time(time: UnixNanos, direction: SortDirection) -> Self {
+        Self::directed(time.get().to_be_bytes().to_vec(), direction)
+    }
+
+    /// The time of a key that [`SortKey::of_time`] has made.
+    pub fn to_time(&self, direction: SortDirection) -> Option<UnixNanos> {
+        let bytes = Self::directed(self.0.clone(), direction).0.try_into().ok()?;
+        Some(UnixNanos::new(u64::from_be_bytes(bytes)))
     }
 
     /// Takes a text, the items of a list, or nothing.

@@ -139,7 +139,8 @@ fn decisive(reasons: impl IntoIterator<Item = Kind>) -> Option<Kind> {
 /// What a write would be answered with now, as far as the node itself can tell.
 pub fn unready(app: &App) -> Option<Kind> {
     let failed = || app.projections.failure().map(kind_of);
-    let stopping = || (*app.stopping.borrow() || app.is_draining()).then_some(Kind::NotReady);
+    let stopping =
+        || (*app.stopping.borrow() || app.is_draining() || app.is_unready_for_test()).then_some(Kind::NotReady);
     let lacks_data = |cluster: &Cluster| !cluster.is_ready() || cluster.outdated().is_some();
     let joining = || app.cluster.as_ref().is_some_and(lacks_data).then_some(Kind::NotReady);
     let fenced = || {
@@ -204,6 +205,15 @@ pub fn trouble(app: &App) -> Option<String> {
         app.health.trouble(|_| true),
     ];
     troubles.into_iter().flatten().reduce(|one, other| format!("{one}; {other}"))
+}
+
+/// The setting that would make this node faster, if there is one.
+pub fn advice(app: &App) -> Option<String> {
+    let index = app.projections.index_statistics();
+    let mib = index.budget_bytes >> 20;
+    index.is_budget_short.then(|| {
+        format!("some lists and counts are slow, because their index does not fit in {mib} MiB: raise index_mib")
+    })
 }
 
 /// The cause is left out, because anybody can read this.

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use plimsoll_domain::projection::Repair;
 use plimsoll_storage::Accepted;
-use plimsoll_storage::projection::Projections;
+use plimsoll_storage::projection::{IndexStatistics, Projections};
 use plimsoll_wire::problem::{Kind, Problem};
 
 use super::artifact_index::ArtifactIndex;
@@ -65,6 +65,7 @@ pub(super) fn render(app: &App, writes: &WriteCounters, index: &ArtifactIndex, t
             [("undo", load(&writes.undone)), ("redo", load(&writes.redone)), ("erase", load(&writes.erased))],
         );
     render_store(projections, text);
+    render_lists(projections.index_statistics(), text);
 
     let tenants = app.access.tenants();
     let usages: Vec<_> = tenants.iter().map(|tenant| (tenant, projections.usage(tenant).ok())).collect();
@@ -78,6 +79,23 @@ pub(super) fn render(app: &App, writes: &WriteCounters, index: &ArtifactIndex, t
         .by("tenant", usages.iter().map(|(tenant, usage)| (tenant, or_nan(usage.map(|usage| usage.facts)))));
     let help = "Writes that the index of GET /where has yet to read. It is rebuilt after each start.";
     gauge(text, "plimsoll_where_index_lag_facts", help).value(index.lag(projections));
+}
+
+fn render_lists(index: IndexStatistics, text: &mut String) {
+    let help =
+        "Lists and counts of artifacts, by whether they used an index, read only the range of their page, or scanned.";
+    counter(text, "plimsoll_artifact_lists_total", help)
+        .by("source", [("index", index.indexed_reads), ("range", index.range_reads), ("scan", index.scans)]);
+    gauge(text, "plimsoll_list_index_bytes", "Memory used by the indexes of lists, and by their cached rows.")
+        .value(index.bytes);
+    gauge(text, "plimsoll_list_index_budget_bytes", "The most memory that those may use: the setting index_mib.")
+        .value(index.budget_bytes);
+    counter(
+        text,
+        "plimsoll_list_index_evictions_total",
+        "Parts of the indexes of lists that were dropped to make room.",
+    )
+    .value(index.evictions);
 }
 
 fn render_store(projections: &Projections, text: &mut String) {

@@ -4,19 +4,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use http::HeaderMap;
-use plimsoll_domain::id::{Author, TenantId};
 use plimsoll_storage::projection::{CompactionState, Projections};
 
 use super::artifact_index::ArtifactIndex;
 use super::feed::source::{Sizes, Source};
 use super::metrics::{self, WriteCounters};
 use super::purging;
-use super::shared_scans::SharedScans;
 use crate::http::access::{Caller, Scope};
 use crate::http::app::App;
 use crate::http::error::ApiError;
-use crate::http::prefix_access::Poster;
-use crate::http::scopes::Need;
+use crate::http::prefix_access::{Poster, Repairer};
+use crate::http::scopes::{Grant, Need};
 use crate::tasks::health::Product;
 use crate::tasks::supervisor::Supervisor;
 
@@ -27,7 +25,6 @@ pub struct ProjectionPlane {
     pub(super) app: App,
     pub index: Arc<ArtifactIndex>,
     pub(crate) feed: Arc<Source>,
-    pub(super) scans: Arc<SharedScans>,
     pub(super) writes: WriteCounters,
     pub(super) settings: ProjectionSettings,
 }
@@ -49,7 +46,6 @@ impl ProjectionPlane {
             app: app.clone(),
             index: Arc::default(),
             feed: Arc::new(Source::new(app, feed_sizes)),
-            scans: Arc::default(),
             writes: WriteCounters::default(),
             settings,
         });
@@ -57,7 +53,7 @@ impl ProjectionPlane {
             Arc::clone(&plane.index).follow(plane.app.projections.clone())
         });
         supervisor.spawn(HOUSEKEEPING, Arc::clone(&plane), |plane| Arc::clone(&plane.feed).run());
-        supervisor.spawn(HOUSEKEEPING, Arc::clone(&plane.scans), SharedScans::expire);
+        supervisor.spawn(HOUSEKEEPING, app.projections.clone(), Projections::keep_indexes_current);
         if app.projections.compaction_state() != CompactionState::Unsupported {
             supervisor.spawn(HOUSEKEEPING, app.projections.clone(), Projections::compact_when_due);
         }
@@ -76,23 +72,27 @@ impl ProjectionPlane {
     pub fn render_metrics(&self, text: &mut String) {
         metrics::render(&self.app, &self.writes, &self.index, text);
         self.feed.render_metrics(text);
-        self.scans.render_metrics(text);
+    }
+
+    pub(super) fn authorize_posts(&self, headers: &HeaderMap) -> Result<Poster, ApiError> {
+        self.authorize_write(headers, Need::POST_TRANSITIONS).map(Poster::from)
+    }
+
+    pub(super) fn authorize_repair(&self, headers: &HeaderMap) -> Result<Repairer, ApiError> {
+        self.authorize_write(headers, Need::REPAIR_PROJECTIONS).map(Repairer::from)
+    }
+
+    pub(super) fn authorize_erasure(&self, headers: &HeaderMap) -> Result<Repairer, ApiError> {
+        self.authorize_write(headers, Scope::Admin.into()).map(|grant| Repairer::from(grant).for_erasure())
     }
 
     /// Like [`App::identify`], for a write of projections. A new node rejects writes until it has reached the members, or continues alone:
     /// they would not ask it for a ref that was opened here, and would refuse to resolve it for good.
-    pub(super) fn authorize_write(&self, headers: &HeaderMap, scope: Scope) -> Result<(TenantId, Author), ApiError> {
-        let (tenant, actor) = self.app.identify(headers, scope)?;
+    fn authorize_write(&self, headers: &HeaderMap, need: Need) -> Result<Grant, ApiError> {
+        let grant = self.app.access.grant(headers, need)?;
+        self.app.rate_limits.check(&Caller::with_token(&grant.tenant))?;
         self.require_members()?;
-        Ok((tenant, actor.into()))
-    }
-
-    /// The same for posts, which a token that is limited to prefixes can make too.
-    pub(super) fn authorize_posts(&self, headers: &HeaderMap) -> Result<Poster, ApiError> {
-        let poster = Poster::from(self.app.access.grant(headers, Need::POST_TRANSITIONS)?);
-        self.app.rate_limits.check(&Caller::with_token(&poster.tenant))?;
-        self.require_members()?;
-        Ok(poster)
+        Ok(grant)
     }
 
     fn require_members(&self) -> Result<(), ApiError> {

@@ -9,6 +9,7 @@ mod conflicts;
 mod counts;
 pub mod cursor;
 mod cursors;
+mod deletions;
 mod explanation;
 mod filter_warnings;
 mod filters;
@@ -40,11 +41,12 @@ pub fn router() -> OpenApiRouter<Mounted<ProjectionPlane>> {
         .routes(routes!(counts::list_statuses))
         .routes(routes!(counts::list_status_groups))
         .routes(routes!(counts::list_attribute_values))
+        .routes(routes!(counts::list_attribute_names))
         .routes(routes!(changes::get_changes))
         .routes(routes!(cursors::post_cursors))
         .routes(routes!(projection::get_projection, retirement::delete_projection))
         .routes(routes!(undelete::undelete_projection))
-        .routes(routes!(retirement::list_retirements))
+        .routes(routes!(retirement::list_retirements, deletions::delete_projections))
         .routes(routes!(cursor::get_cursor))
         .routes(routes!(history::get_history))
         .routes(routes!(conflicts::get_conflicts))

@@ -18,9 +18,9 @@ use plimsoll_wire::record::v2::StoredHead;
 use crate::engine::{Direction, KeyRange, Table};
 use crate::error::ReadError;
 use crate::projection::cursor_cache::{CursorEntry, Presence};
-use crate::projection::pages::PAGE_ATTRIBUTE_BYTES_MAX;
 use crate::projection::position::Position;
 use crate::projection::projections::Projections;
+use crate::projection::summary::PAGE_ATTRIBUTE_BYTES_MAX;
 use crate::projection::{layout, packed_facts};
 
 /// The most facts one page looks at.
@@ -188,16 +188,6 @@ impl Projections {
         let is_unknown = is_incomplete
             && self.losing_contents(tenant, artifact)?.iter().all(|lost| lost.transition().is_some_and(is_resolution));
         Ok((!is_unknown).then_some(token))
-    }
-
-    /// The sequence up to which a read has every durable change of a tenant's artifacts. It grows only when those change.
-    pub fn last_change_of(&self, tenant: &TenantId) -> u64 {
-        self.shared.last_change_of(tenant)
-    }
-
-    /// What was read before this sequence may have a value that is erased by now.
-    pub fn last_erasure(&self) -> u64 {
-        self.shared.last_erasure.load(Ordering::SeqCst)
     }
 
     /// Whether this node may have stamped any of the facts after a sequence that were durable when this was asked. Transitions with a

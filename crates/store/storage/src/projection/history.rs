@@ -11,8 +11,9 @@ use crate::engine::Direction;
 use crate::error::ReadError;
 use crate::projection::commit::staging::Staging;
 use crate::projection::history_walk::{Between, Walk};
-use crate::projection::pages::{PAGE_ATTRIBUTE_BYTES_MAX, PAGE_ROWS_MAX, Page};
+use crate::projection::pages::{PAGE_ROWS_MAX, Page};
 use crate::projection::projections::{Projections, retry_if_moved};
+use crate::projection::summary::PAGE_ATTRIBUTE_BYTES_MAX;
 
 /// The most bytes of refs in one read of visible facts.
 const VISIBLE_BYTES_MAX: usize = 16 << 20;

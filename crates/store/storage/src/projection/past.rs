@@ -13,9 +13,7 @@ use crate::error::ReadError;
 use crate::projection::history::{Life, Undone};
 use crate::projection::history_walk::{Between, Walk};
 use crate::projection::projections::{Projections, Whole, retry_if_moved};
-
-/// The most artifacts with an unknown past that a list names.
-const NAMED_MAX: usize = 100;
+use crate::projection::unknown::UnknownArtifacts;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct AsOf {
@@ -30,14 +28,6 @@ pub enum Then<State> {
     Absent,
     /// The facts that would tell are not stored.
     Unknown,
-}
-
-/// The artifacts that a list of the past has left out, because their past is not known.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct UnknownArtifacts {
-    pub count: u64,
-    /// The first ones.
-    pub named: Vec<ArtifactId>,
 }
 
 /// What a reader needs of the past. Any transition may have a ref, so only a reader without refs can stop early.
@@ -87,15 +77,13 @@ impl Projections {
         }
         let artifact = ArtifactId::parse(id).map_err(RecordError::Text)?;
         match retry_if_moved(|| self.fold_past(tenant, &artifact, as_of, Needed::Values)).await? {
+            Then::Known(Folded { projection, .. }) if projection.is_copied_by_a_move() => Ok(None),
             Then::Known(Folded { projection, .. }) => {
                 Ok(Some(v2::encode_head(&StoredHead { projection, refs: StoredRefs::Apart, ..StoredHead::default() })))
             }
             Then::Absent => Ok(None),
             Then::Unknown => {
-                unknown.count += 1;
-                if unknown.named.len() < NAMED_MAX {
-                    unknown.named.push(artifact);
-                }
+                unknown.add(artifact);
                 Ok(None)
             }
         }

@@ -26,7 +26,9 @@ use crate::projection::commit::request::{Delivery, Outcome, Reply, Request, Seri
 use crate::projection::commit::staging::{Known, Staging};
 use crate::projection::commit::writer::Writer;
 use crate::projection::cursor_cache::{Cursor, CursorEntry};
+use crate::projection::lists::budget::Indexes;
 use crate::projection::recoveries::ReadStart;
+use crate::projection::repair_notes::RunningRepairs;
 use crate::projection::runs::Runs;
 use crate::projection::shared::{Progress, Shared};
 use crate::projection::{layout, packed_facts};
@@ -66,7 +68,9 @@ pub struct Projections {
     pub(crate) stamps_ahead_max: Duration,
     pub(crate) horizon: Horizon,
     pub(super) runs: Arc<Runs>,
+    pub(super) indexes: Arc<Indexes>,
     pub(super) retention: Duration,
+    pub(super) running_repairs: Arc<RunningRepairs>,
 }
 
 impl std::fmt::Debug for Projections {
@@ -96,6 +100,7 @@ impl Projections {
         let admission = Arc::new(Admission::new());
         let stamps_ahead_max = options.stamps_ahead_max();
         let runs = Arc::new(Runs::load(&*engine)?);
+        let indexes = Arc::new(Indexes::new(options.index_bytes, shared.hasher.clone()));
         let projections = Self {
             engine,
             shared,
@@ -108,7 +113,9 @@ impl Projections {
             stamps_ahead_max,
             horizon,
             runs,
+            indexes,
             retention: options.retention,
+            running_repairs: Arc::default(),
         };
         Ok((projections, writer))
     }
@@ -171,8 +178,24 @@ impl Projections {
         author: Author,
     ) -> Outcome {
         let outcomes =
-            self.write(Work::Retire(tenant.clone(), artifact, expectation, author), WhenFull::Refuse).await?;
+            self.write(Work::Retire(tenant.clone(), author, vec![(artifact, expectation)]), WhenFull::Refuse).await?;
         outcomes.into_iter().next().unwrap_or(Err(WriteError::Failed(StoreFailure::Closed)))
+    }
+
+    /// Deletes several artifacts: returns once that is durable, with an outcome for each. Waits for room in the queue.
+    ///
+    /// # Errors
+    /// See [`WriteError`].
+    pub async fn retire_all(
+        &self,
+        tenant: &TenantId,
+        author: &Author,
+        artifacts: Vec<(ArtifactId, Expectation)>,
+    ) -> Result<Vec<Outcome>, WriteError> {
+        if artifacts.is_empty() {
+            return Ok(Vec::new());
+        }
+        self.write(Work::Retire(tenant.clone(), author.clone(), artifacts), WhenFull::Wait).await
     }
 
     /// Merges a part of a peer's feed: returns once it is durable, with an outcome for each of its facts up to the

@@ -1,11 +1,12 @@
 //! The state that the writer publishes to readers: the durable sequence, cursors, fingerprints and counters.
 
-use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
 
+use byteview::ByteView;
 use parking_lot::{Mutex, RwLock};
-use plimsoll_domain::id::TenantId;
+use plimsoll_domain::projection::purge_until;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::record::v1::StoredIdentity;
 use tokio::sync::{Notify, watch};
@@ -13,7 +14,7 @@ use tokio::sync::{Notify, watch};
 use crate::error::{Fence, StoreFailure};
 use crate::projection::compaction_schedule::Compactions;
 use crate::projection::cursor_cache::{self, CursorEntry, Cursors};
-use crate::projection::layout;
+use crate::projection::lists::published::Published;
 use crate::projection::range_fingerprints::RangeFingerprints;
 use crate::projection::recoveries::Recoveries;
 use crate::stopwatch::Stopwatch;
@@ -32,8 +33,8 @@ pub struct Progress {
     pub failure: Option<StoreFailure>,
 }
 
-/// What one group changed, by key of [`crate::projection::layout::head`].
-pub(crate) type Changed = Vec<(Vec<u8>, CursorEntry)>;
+/// What one group changed, by key of [`crate::projection::layout::head`]: the cursor, and the record of the head.
+pub(crate) type Changed = Vec<(Vec<u8>, CursorEntry, ByteView)>;
 
 /// Hashes the keys of caches. Drawn from the data directory: a run can be repeated, and names that collide in one node's
 /// cache do not in another's. The key is no secret from readers of the change feed, whose positions tell the incarnation.
@@ -77,8 +78,7 @@ pub(crate) struct Shared {
     progress: watch::Sender<Progress>,
     pub(crate) cursors: Cursors,
     notifiers: Box<[Notify]>,
-    /// By tenant, the sequence of the last group that has changed one of its artifacts since the store was opened.
-    last_changes: Mutex<BTreeMap<Vec<u8>, u64>>,
+    pub(crate) published: Published,
     pub(crate) hasher: Hasher,
     pub(crate) fence: RwLock<Option<Fence>>,
     pub(crate) recoveries: Recoveries,
@@ -93,8 +93,6 @@ pub(crate) struct Shared {
     pub(crate) purged_transitions: AtomicU64,
     /// The same with the remainders that purges have passed.
     pub(crate) purge_progress: AtomicU64,
-    /// The sequence of the latest fact with an erasure since the store was opened.
-    pub(crate) last_erasure: AtomicU64,
     /// The cut-off of the latest purge, in nanoseconds since 1970.
     pub(crate) purged_until: AtomicU64,
     /// Set by the writer when a tombstone from before that cut-off arrives.
@@ -133,7 +131,7 @@ impl Shared {
             progress: watch::Sender::new(Progress { durable, latest, failure: None }),
             cursors: cursor_cache::cache(cache_bytes, hasher.clone()),
             notifiers: (0..NOTIFIERS).map(|_| Notify::new()).collect(),
-            last_changes: Mutex::default(),
+            published: Published::new(durable),
             hasher,
             fence: RwLock::new(None),
             recoveries: Recoveries::default(),
@@ -143,7 +141,6 @@ impl Shared {
             own_replacements_up_to: AtomicU64::new(durable),
             purged_transitions: AtomicU64::new(0),
             purge_progress: AtomicU64::new(0),
-            last_erasure: AtomicU64::new(0),
             purged_until: AtomicU64::new(0),
             has_late_tombstone: AtomicBool::new(false),
             is_upgraded: AtomicBool::new(false),
@@ -159,31 +156,18 @@ impl Shared {
     /// Makes a durable group visible. The cache comes first: a woken waiter finds the new cursor there, and a reader that was about to
     /// insert an old one finds the entry taken.
     pub(crate) fn publish(&self, durable: u64, changed: Changed) {
-        let notifiers: Vec<&Notify> = changed.iter().map(|(key, _)| self.notifier(key)).collect();
-        let latest = changed.iter().map(|(_, entry)| entry.token.stamp.time).max().unwrap_or_default();
-        self.note_tenants(durable, &changed);
-        for (key, entry) in changed {
+        let notifiers: Vec<&Notify> = changed.iter().map(|(key, ..)| self.notifier(key)).collect();
+        let latest = changed.iter().map(|(_, entry, _)| entry.token.stamp.time).max().unwrap_or_default();
+        // No index gets the group before the cursors have it, or a list could show a later version than the cursor after it.
+        let mut publishing = self.published.begin(durable);
+        for (key, entry, record) in changed {
+            publishing.add(&key, record);
             self.cursors.insert(key, entry);
         }
+        drop(publishing);
         self.progress
             .send_modify(|progress| (progress.durable, progress.latest) = (durable, progress.latest.max(latest)));
         notifiers.into_iter().for_each(Notify::notify_waiters);
-    }
-
-    fn note_tenants(&self, durable: u64, changed: &Changed) {
-        let mut last_changes = self.last_changes.lock();
-        for tenant in changed.iter().map(|(key, _)| layout::head_tenant(key)) {
-            if let Some(sequence) = last_changes.get_mut(tenant) {
-                *sequence = durable;
-            } else {
-                last_changes.insert(tenant.to_vec(), durable);
-            }
-        }
-    }
-
-    pub(crate) fn last_change_of(&self, tenant: &TenantId) -> u64 {
-        let last_changes = self.last_changes.lock();
-        last_changes.get(tenant.as_str().as_bytes()).copied().unwrap_or_default()
     }
 
     /// Ends all waiting. A store that has failed stays so when it is closed.
@@ -234,6 +218,11 @@ impl Shared {
 
     pub(crate) fn purged_until(&self) -> UnixNanos {
         UnixNanos::new(self.purged_until.load(Ordering::SeqCst))
+    }
+
+    /// The deletions up to this moment may have been purged at some member.
+    pub(crate) fn purge_cutoff(&self, now: UnixNanos, retention: Duration) -> UnixNanos {
+        purge_until(now, retention).max(self.purged_until())
     }
 
     pub(crate) fn durable(&self) -> u64 {

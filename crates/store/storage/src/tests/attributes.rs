@@ -6,7 +6,6 @@ use super::feed::absorb;
 use super::order::at;
 use super::*;
 use crate::directory::{Directory, EngineKind};
-use crate::projection::SinceOrder;
 
 /// Nearly the most that one transition may have. The names begin with the id of the transition.
 fn heavy(artifact: &str, id: &str) -> Draft {
@@ -61,32 +60,13 @@ async fn pages_of_large_artifacts_end_early_and_leave_none_out() {
     }
     check(pages, &numbers);
 
-    let (mut pages, mut after) = (Vec::new(), None);
-    while pages.is_empty() || after.is_some() {
-        let page = store
-            .projections
-            .list(&store.tenant, ListFilter::default(), |_| true, after.as_ref(), 1_000)
-            .await
-            .unwrap();
-        pages.push(page.items.iter().map(|item| number_of(&item.artifact)).collect());
-        after = page.next;
-    }
-    check(pages, &numbers);
-
-    let (mut pages, mut after) = (Vec::new(), None);
-    while pages.is_empty() || after.is_some() {
-        let start = (SinceOrder::OldestFirst, after.as_ref());
-        let page = store
-            .projections
-            .list_by_since(&store.tenant, ListFilter::default(), |_| true, start, 1_000)
-            .await
-            .unwrap()
-            .unwrap();
-        pages.push(page.items.iter().map(|item| number_of(&item.artifact)).collect());
-        after = page.next;
-    }
+    let pages_by = async |order| {
+        let pages = store.pages(ListFilter::default(), order, 1_000).await;
+        Vec::from_iter(pages.iter().map(|ids| ids.iter().map(|id| number_of(&artifact(id))).collect()))
+    };
+    check(pages_by("id").await, &numbers);
     numbers.sort_by_key(|number| time_of(*number));
-    check(pages, &numbers);
+    check(pages_by("since").await, &numbers);
 }
 
 #[tokio::test]

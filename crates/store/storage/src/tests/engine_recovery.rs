@@ -41,8 +41,8 @@ async fn a_failed_sync_acknowledges_nothing_and_shows_nothing() {
     assert!(matches!(unsettled, Err(ReadError::Failed(_))), "{unsettled:?}");
     let status = Status::parse("a").unwrap();
     let conditions = Conditions { statuses: vec![status], ..Conditions::NONE };
-    let filter = ListFilter { conditions: &conditions, ..ListFilter::default() };
-    let unsettled = store.projections.list(&store.tenant, filter, |_| true, None, 9).await;
+    let filter = ListFilter { conditions, ..ListFilter::default() };
+    let unsettled = store.list(filter).await;
     assert!(matches!(unsettled, Err(ReadError::Failed(_))), "{unsettled:?}");
     let lost = TransitionId::parse("t-2").unwrap();
     let unsettled = store.projections.contains(&store.tenant, &spec, &lost).await;

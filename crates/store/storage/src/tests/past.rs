@@ -20,8 +20,8 @@ async fn status_then(store: &Fixture, as_of: AsOf) -> String {
             Then::Absent => ("absent".to_owned(), None),
             Then::Unknown => ("unknown".to_owned(), None),
         };
-    let filter = ListFilter { as_of: Some(as_of), ..ListFilter::default() };
-    let page = store.projections.list(&store.tenant, filter, |_| true, None, 9).await.unwrap();
+    let filter = ListFilter { as_of: Some(as_of.time), ..ListFilter::default() };
+    let page = store.list(filter).await.unwrap();
     let absent = if page.unknown.count > 0 { "unknown" } else { "absent" };
     assert_eq!(page.items.first().map_or(absent, |item| item.winner.status.as_str()), status);
     assert_eq!(page.items.first().map(|item| &item.metadata), metadata.as_ref());

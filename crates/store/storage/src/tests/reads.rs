@@ -1,7 +1,8 @@
 //! What readers see.
 
 use super::*;
-use plimsoll_domain::projection::Conditions;
+use crate::projection::ListPlace;
+use plimsoll_domain::projection::{Conditions, SortKey};
 
 #[tokio::test]
 async fn a_page_of_history_goes_on_where_the_last_ended() {
@@ -40,41 +41,38 @@ async fn a_list_is_ordered_filtered_and_paged() {
     for (at, id) in ["c", "a", "b", "d"].into_iter().enumerate() {
         store.accept(draft(id, &format!("t-{id}"), if at % 2 == 0 { "even" } else { "odd" })).await;
     }
-    let list = async |status: Option<&str>, after: Option<&str>, limit| {
-        let status = status.map(|status| Status::parse(status).unwrap());
-        let after = after.map(artifact);
-        let conditions = Conditions { statuses: Vec::from_iter(status), ..Conditions::NONE };
-        let filter = ListFilter { conditions: &conditions, ..ListFilter::default() };
-        let page = store.projections.list(&store.tenant, filter, |_| true, after.as_ref(), limit).await.unwrap();
-        let names: Vec<_> = page.items.iter().map(|summary| summary.artifact.to_string()).collect();
-        (names.concat(), page.next.map(|next| next.to_string()))
-    };
-    assert_eq!(list(None, None, 2).await, ("ab".into(), Some("b".into())));
-    assert_eq!(list(None, Some("b"), 2).await, ("cd".into(), None));
-    assert_eq!(list(Some("odd"), None, 9).await, ("ad".into(), None));
+    assert_eq!(store.pages(ListFilter::default(), "id", 2).await, [["a", "b"], ["c", "d"]]);
+    let conditions = Conditions { statuses: vec![Status::parse("odd").unwrap()], ..Conditions::NONE };
+    assert_eq!(store.pages(ListFilter { conditions, ..ListFilter::default() }, "id", 9).await, [["a", "d"]]);
 }
 
 #[tokio::test]
 async fn a_list_with_a_prefix_reads_no_other_rows() {
-    let store = Fixture::memory();
+    let heads = Arc::new(AtomicU64::new(0));
+    let counter = Arc::clone(&heads);
+    let on_row = Box::new(move |table| {
+        counter.fetch_add(u64::from(table == crate::engine::Table::Head), Ordering::SeqCst);
+    });
+    let store = Fixture::on(Arc::new(Hooked { on_row, ..Hooked::default() }));
     for id in ["specs", "specs-old/a", "specs/a", "specs/b", "specs/c", "specs0", "z"] {
         store.accept(draft(id, &format!("t-{id}"), "x")).await;
     }
-    let list = async |after: Option<&str>, limit| {
-        let (filter, read) =
-            (ListFilter { prefix: "specs/", ..ListFilter::default() }, std::sync::Mutex::new(Vec::new()));
-        let note = |id: &str| {
-            read.lock().unwrap().push(id.to_owned());
-            true
-        };
-        let page =
-            store.projections.list(&store.tenant, filter, note, after.map(artifact).as_ref(), limit).await.unwrap();
-        (read.into_inner().unwrap().join(" "), page.next.map(String::from))
-    };
-    assert_eq!(list(None, 2).await, ("specs/a specs/b".into(), Some("specs/b".into())));
-    assert_eq!(list(Some("specs/b"), 2).await, ("specs/c".into(), None));
-    assert_eq!(list(Some("a"), 9).await, ("specs/a specs/b specs/c".into(), None));
-    assert_eq!(list(Some("specs0"), 9).await, (String::new(), None));
+    let filter = Arc::new(ListFilter { prefix: "specs/".into(), ..ListFilter::default() });
+    for (order, after, expected) in [
+        ("id", "specs/b", "specs/c"),
+        ("id", "a", "specs/a specs/b specs/c"),
+        ("id", "specs0", ""),
+        ("-id", "specs/b", "specs/a"),
+        ("-id", "specs0", "specs/c specs/b specs/a"),
+        ("-id", "a", ""),
+    ] {
+        heads.store(0, Ordering::SeqCst);
+        let after = Some(ListPlace { key: SortKey(Vec::new()), artifact: artifact(after) });
+        let request = PageRequest { order: ListOrder::parse(order).unwrap(), after, limit: 9 };
+        let page = store.projections.list(&store.tenant, &filter, request).await.unwrap();
+        assert_eq!(Vec::from_iter(page.items.iter().map(|row| row.artifact.as_str())).join(" "), expected);
+        assert_eq!(heads.load(Ordering::SeqCst), page.items.len() as u64);
+    }
 }
 
 #[tokio::test]

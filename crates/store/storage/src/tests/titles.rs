@@ -5,7 +5,6 @@ use plimsoll_domain::projection::{Conditions, GroupFilter};
 
 use super::order::at;
 use super::*;
-use crate::projection::{SinceKey, SinceOrder};
 
 fn title(artifact: &str, id: &str, title: &str) -> Draft {
     Draft { status: None, title: Some(title.into()), ..draft(artifact, id, "") }
@@ -15,20 +14,6 @@ impl Fixture {
     async fn title(&self) -> Option<String> {
         let summary = self.projections.summary(&self.tenant, &artifact("spec")).await.unwrap();
         summary?.metadata.title.map(String::from)
-    }
-
-    /// The ids of all pages of two.
-    async fn by_since(&self, filter: ListFilter<'_>, order: SinceOrder) -> Vec<String> {
-        let (mut ids, mut after) = (Vec::new(), None::<SinceKey>);
-        loop {
-            let page = self.projections.list_by_since(&self.tenant, filter, |_| true, (order, after.as_ref()), 2);
-            let page = page.await.unwrap().unwrap();
-            ids.extend(page.items.into_iter().map(|item| item.artifact.into()));
-            after = page.next;
-            if after.is_none() {
-                return ids;
-            }
-        }
     }
 }
 
@@ -92,24 +77,23 @@ async fn documents() -> Fixture {
 async fn pages_in_the_order_of_since_miss_no_artifact_of_the_same_time() {
     let store = documents().await;
     let conditions = Conditions { except_groups: vec![GroupFilter::new("removed")], ..Conditions::NONE };
-    let listed = ListFilter { conditions: &conditions, ..ListFilter::default() };
-    assert_eq!(store.by_since(listed, SinceOrder::NewestFirst).await, ["api/a", "top", "web/docs/adr/c", "api/rfcs/b"]);
+    let listed = ListFilter { conditions, ..ListFilter::default() };
+    assert_eq!(store.pages(listed, "-since", 2).await.concat(), ["api/a", "top", "web/docs/adr/c", "api/rfcs/b"]);
     let conditions = Conditions { groups: vec![GroupFilter::new("accepted")], ..Conditions::NONE };
-    let accepted = ListFilter { conditions: &conditions, ..ListFilter::default() };
-    assert_eq!(store.by_since(accepted, SinceOrder::OldestFirst).await, ["api/rfcs/b", "api/a", "web/docs/adr/c"]);
+    let accepted = ListFilter { conditions, ..ListFilter::default() };
+    assert_eq!(store.pages(accepted, "since", 2).await.concat(), ["api/rfcs/b", "api/a", "web/docs/adr/c"]);
     for (text, expected) in [("GRO\u{308}ß", "top"), ("RFC", "api/rfcs/b")] {
-        let term = SearchTerm::new(text);
-        let filter = ListFilter { text: Some(&term), ..ListFilter::default() };
-        assert_eq!(store.by_since(filter, SinceOrder::OldestFirst).await, [expected]);
+        let filter = ListFilter { text: Some(SearchTerm::new(text)), ..ListFilter::default() };
+        assert_eq!(store.pages(filter, "since", 2).await, [[expected]]);
     }
 }
 
 #[tokio::test]
 async fn the_census_has_groups_and_folders_without_retired_artifacts() {
     let store = documents().await;
-    let census = async |prefix| {
-        let census =
-            store.projections.census(&store.tenant, ListFilter { prefix, ..ListFilter::default() }).await.unwrap();
+    let census = async |prefix: &str| {
+        let filter = Arc::new(ListFilter { prefix: prefix.into(), ..ListFilter::default() });
+        let census = store.projections.count_statuses(&store.tenant, &filter, 9).await.unwrap();
         let groups = census
             .groups
             .iter()

@@ -154,7 +154,8 @@ async fn tenants_do_not_see_each_other() {
     );
     let accepted = store.projections.submit(&other, &author(), post(draft("spec", "t-1", "other"))).await.unwrap();
     assert!(!accepted.repeated, "a transition id belongs to its tenant");
-    assert_eq!(store.projections.list(&other, ListFilter::default(), |_| true, None, 10).await.unwrap().items.len(), 1);
+    let request = PageRequest { order: ListOrder::BY_ID, after: None, limit: 10 };
+    assert_eq!(store.projections.list(&other, &Arc::default(), request).await.unwrap().items.len(), 1);
 }
 
 #[tokio::test]

@@ -35,7 +35,8 @@ pub use compaction::{ClusterCompaction, MemberCompaction};
 pub use freshness::{FeedHeartbeat, Freshness};
 pub use ledger_status::{BacklogStatus, LedgerStatus, SourceStatus};
 pub use listing::{
-    AttributeValues, FilterWarning, ProjectionPage, ProjectionSummary, StatusGroup, StatusGroups, ValueCount,
+    AttributeNames, AttributeValues, FilterWarning, NameCount, ProjectionPage, ProjectionSummary, StatusGroup,
+    StatusGroups, ValueCount,
 };
 pub use overview::{Activity, ActivityList, ArtifactConflicts, ConflictList, NameList, NodeList, NodeSummary};
 #[doc(hidden)]
@@ -46,7 +47,8 @@ pub use states::{
 };
 pub use tokens::{ApiToken, CreatedToken, NewToken, RevokedToken, Rights, TokenPage};
 pub use transitions::{
-    HistoryEntry, HistoryPage, NewTransition, Retirement, RetirementPage, UndeleteRequest, Undeleted,
+    ArtifactVersion, DeleteRequest, Deletions, HistoryEntry, HistoryPage, NewTransition, Retirement, RetirementPage,
+    UndeleteRequest, Undeleted,
 };
 pub use writes::{
     Amendment, Amendments, EraseRequest, FieldChange, LoggedWrite, Remainder, RepairExample, RepairStep, UndoRequest,
@@ -103,6 +105,10 @@ pub struct Accepted {
     /// Present, and `true`, if the transition is a repeat of one that was undone. It stays undone until `redo` brings it back.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub undone: bool,
+    /// Present, and `true`, if a purge has left only the id of this transition. The post has stored nothing, whatever its content, and
+    /// `redo` cannot bring the transition back. Post it with a new id.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub purged: bool,
 }
 
 /// The version of an artifact.

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::response::Response;
 use plimsoll_domain::digest::Digest;
+use plimsoll_domain::projection::SearchText;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_ledger_domain::packages::{Facet, PackageId, PackageName, Producer, RetentionClass, Subject};
 use plimsoll_ledger_wire::http::v1;
 use plimsoll_server::http::error::ApiError;
 use plimsoll_server::http::extract::{NoQuery, Parameters, Query, Texts, any_text, time};
 use plimsoll_server::http::page::{self, List, Paging};
-use plimsoll_server::http::search_text::SearchText;
 use plimsoll_server::parameters;
 use plimsoll_wire::http::v1::NameList;
 

@@ -1,12 +1,20 @@
 //! The parameters that select the artifacts of a list, or of its counts.
 
-use http::Uri;
-use plimsoll_domain::id::{Status, TenantId};
-use plimsoll_domain::projection::{AttributeFilter, AttributeName, Conditions, GroupFilter, SearchTerm};
-use plimsoll_storage::projection::{AsOf, ListFilter};
+use std::sync::Arc;
 
+use http::HeaderMap;
+use plimsoll_domain::id::Status;
+use plimsoll_domain::projection::{
+    AttributeFilter, AttributeName, Conditions, GroupFilter, ListFilter, SearchTerm, SearchText,
+};
+use plimsoll_domain::timestamp::UnixNanos;
+
+use super::past::PastTime;
+use super::position::AtLeast;
+use crate::http::access::Caller;
+use crate::http::app::App;
 use crate::http::error::ApiError;
-use crate::http::extract::any_text;
+use crate::http::extract::{any_text, time};
 use crate::http::prefix_access::Reader;
 use crate::parameters;
 
@@ -31,6 +39,8 @@ parameters! {
         /// Only artifacts whose id, title or values of attributes contain each word of this text, in any letter case and Unicode form.
         #[param(value_type = Option<String>)]
         text: Option<SearchTerm> = search_term,
+        /// Only artifacts whose id contains this text, in any letter case.
+        search: Option<String> = any_text,
         /// `NAME=VALUE`: only artifacts whose attribute has this value, or is a list with it. Numbers and booleans match their JSON. Repeat
         /// the parameter for several conditions, which must all hold.
         #[param(value_type = Option<Vec<String>>)]
@@ -44,6 +54,12 @@ parameters! {
         /// Only artifacts that have no value for the attribute with this name. An empty list counts as none. It can be repeated.
         #[param(value_type = Option<Vec<String>>)]
         without_attribute: Vec<AttributeName> = AttributeName::parse,
+        /// Only artifacts whose `since` is earlier than this time.
+        #[param(value_type = Option<String>, format = DateTime)]
+        since_before: Option<UnixNanos> = time,
+        /// Only artifacts whose `since` is later than this time.
+        #[param(value_type = Option<String>, format = DateTime)]
+        since_after: Option<UnixNanos> = time,
     }
 }
 
@@ -67,15 +83,24 @@ fn search_term(text: &str) -> Result<SearchTerm, ApiError> {
 
 /// The artifacts that a request is about.
 pub(super) struct Selected {
-    pub(super) reader: Reader,
-    prefix: String,
-    conditions: Conditions,
-    text: Option<SearchTerm>,
-    as_of: Option<AsOf>,
+    pub(super) caller: Caller,
+    pub(super) filter: Arc<ListFilter>,
 }
 
+/// What all lists and counts take.
+pub(super) type Selecting = ((Filters, Prefix), (PastTime, AtLeast));
+
 impl Selected {
-    pub(super) fn new(reader: Reader, (filters, Prefix { prefix }): (Filters, Prefix), as_of: Option<AsOf>) -> Self {
+    /// Refuses a prefix, or a time, that the reader may not read.
+    pub(super) fn new(
+        app: &App,
+        (reader, headers): (Reader, &HeaderMap),
+        (filters, Prefix { prefix }): (Filters, Prefix),
+        past: &PastTime,
+    ) -> Result<Self, ApiError> {
+        let prefix = prefix.unwrap_or_default();
+        reader.check_prefix(&prefix)?;
+        let as_of = past.authorized(app, (&reader.caller, headers))?;
         let mut conditions = Conditions {
             statuses: filters.status,
             except_statuses: filters.except_status,
@@ -86,29 +111,16 @@ impl Selected {
             without_attributes: filters.without_attribute,
         };
         conditions.require_any(filters.any_attribute);
-        Self { reader, prefix: prefix.unwrap_or_default(), conditions, text: filters.text, as_of }
+        let filter = ListFilter {
+            prefix,
+            within: reader.readable,
+            conditions,
+            text: filters.text,
+            search: SearchText::new(filters.search.as_deref()),
+            since_before: filters.since_before,
+            since_after: filters.since_after,
+            as_of: as_of.map(|as_of| as_of.time),
+        };
+        Ok(Self { caller: reader.caller, filter: Arc::new(filter) })
     }
-
-    pub(super) fn filter(&self) -> ListFilter<'_> {
-        ListFilter {
-            prefix: &self.prefix,
-            within: Some(&self.reader.readable),
-            conditions: &self.conditions,
-            text: self.text.as_ref(),
-            as_of: self.as_of,
-            observer: None,
-        }
-    }
-}
-
-/// All that the result depends on. The position only says when to read.
-pub(super) fn question(Reader { caller, readable }: &Reader, uri: &Uri) -> (TenantId, String) {
-    let parameters = uri.query().unwrap_or_default().split('&').filter(|parameter| !parameter.starts_with("position="));
-    let mut text = format!("{}?{}", uri.path(), Vec::from_iter(parameters).join("&"));
-    // Neither an address nor a prefix has a line feed.
-    if let Some(prefixes) = readable.to_texts() {
-        text.push('\n');
-        text.push_str(&prefixes.join("\n"));
-    }
-    (caller.tenant.clone(), text)
 }

@@ -32,7 +32,7 @@ use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::projection::{
     Body, Effect, Expectation, Fact, FactHash, FactKey, Fingerprint, History as _, IdScope, Merge, Projection,
     Provenance, Purge, PurgeCheck, RefRows, Refusal, Repeats, Signature, Submission, Token, Transition, Verdict,
-    Winner, judge, purge_until,
+    Winner, judge,
 };
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 use plimsoll_wire::record::v1::{self, StoredFact, StoredIdentity, StoredRemoval, StoredUsage, StoredWatermark};
@@ -189,7 +189,8 @@ impl Writer {
             arrived_at: UnixNanos::default(),
             room: Room::Ample,
             fence: None,
-            staging: Staging::with_filter(Arc::clone(&disk) as _, KeyFilter::new(filter_bytes, fingerprint.count)),
+            staging: Staging::over(&(Arc::clone(&disk) as _))
+                .with_filter(KeyFilter::new(filter_bytes, fingerprint.count)),
             changed: BTreeMap::new(),
             changed_usages: BTreeSet::new(),
             fact_changes: Vec::new(),
@@ -410,10 +411,15 @@ impl Writer {
             }
             Work::Receive(delivery) => self.receive(delivery, outcomes, budget),
             Work::Absorb(facts) => self.absorb(facts, outcomes, budget),
-            Work::Retire(tenant, artifact, expectation, author) => {
-                outcomes.push(self.retire(tenant, artifact, expectation, author.clone()));
-                budget.spend(weight_of(None));
-                return Completion::Fully;
+            Work::Retire(tenant, author, artifacts) => {
+                let mut undecided = std::mem::take(artifacts).into_iter();
+                while !budget.is_spent()
+                    && let Some((artifact, expectation)) = undecided.next()
+                {
+                    outcomes.push(self.retire(tenant, &artifact, &expectation, author.clone()));
+                    budget.spend(weight_of(None));
+                }
+                *artifacts = undecided.collect();
             }
             Work::Meta(rows) => {
                 budget.spend(rows.len().max(1));
@@ -454,7 +460,7 @@ impl Writer {
         let mut changed = Changed::with_capacity(self.changed.len());
         for (key, change) in std::mem::take(&mut self.changed) {
             let record = ByteView::from(v2::encode_head(&change.head));
-            changed.push((key.to_vec(), CursorEntry::of(change.token, &change.head)));
+            changed.push((key.to_vec(), CursorEntry::of(change.token, &change.head), record.clone()));
             self.heads.insert(key.clone(), record.clone());
             self.staging.put_shared(Table::Head, key, record);
         }
@@ -660,11 +666,11 @@ impl Writer {
         self.admit(tenant, &amended, Some(known), head, rows)
     }
 
-    /// Whether a fact is a status that has brought its artifact back before an old deletion was due, and was never undone. With a needless
-    /// mark of a redo, nobody could tell any more that the history before that deletion is whole.
+    /// Whether a fact is the proof that no node has purged its artifact: it has brought the artifact back before the purge of a deletion was
+    /// due, and it was never undone. A redo must leave such a fact unmarked, because a mark could also mean that it was undone for a while.
     fn rules_out_purge(&self, fact: &Fact, head: &StoredHead) -> bool {
         let retention = self.options.retention;
-        let cutoff = purge_until(self.now, retention);
+        let cutoff = self.shared.purge_cutoff(self.now, retention);
         head.projection.tombstone.filter(|_| !head.projection.hides(fact.place())).is_some_and(|deletion| {
             let mut check = PurgeCheck::new(&head.projection, deletion, cutoff, retention);
             let is_due = check.may_be_purged();
@@ -1010,7 +1016,10 @@ impl Writer {
             return Ok(unchanged);
         }
         if let Some(stored) = stored.filter(|_| self.upgrade.is_some() && !merged.conflict) {
-            merged.fact.note_repeats(Repeats::between(stored, fact));
+            merged
+                .fact
+                .to_mut()
+                .note_repeats(Repeats::between(stored, fact).join(Repeats::replaced_between(stored, fact)));
         }
         let usage = self.usage(tenant)?;
         let uncounted = self.uncounted_row(tenant, stored, Some(&merged.fact))?;
@@ -1045,9 +1054,6 @@ impl Writer {
         head.sequence = self.sequence;
         if fact.first.node == self.node || may_replace_others(fact) {
             self.shared.own_facts_up_to.store(head.sequence, Ordering::SeqCst);
-        }
-        if fact.amendments.has_erasures() {
-            self.shared.last_erasure.store(head.sequence, Ordering::SeqCst);
         }
         let key = FactKey::of(tenant, fact);
         let (location, bytes) = self.staging.put_fact(tenant, fact, key, head.sequence);

@@ -30,6 +30,9 @@ pub struct ClusterStatus {
     /// A problem between this node and the others, in words, if there is one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trouble: Option<String>,
+    /// A setting that would make this node faster, in words, if there is one. The node works correctly without it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub advice: Option<String>,
     /// Present if this node of `plimsoll dev` is cut off from the others.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub cut: bool,

@@ -43,8 +43,8 @@ pub struct ProjectionSummary {
 /// A page of the list.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ProjectionPage {
-    /// The artifacts of this page, in the order that was asked for. A page can have fewer than `limit` items, or none, and still have a next one, because a
-    /// filter reads a limited number of rows for each page.
+    /// The artifacts of this page, in the order that was asked for. A page has `limit` items, unless it is the last one or its
+    /// attributes have reached 512 KiB.
     pub items: Vec<ProjectionSummary>,
     /// The start of the next page; `null` on the last page.
     #[schema(required = true)]
@@ -84,7 +84,7 @@ pub struct AttributeValues {
     pub distinct: u64,
     /// The number of artifacts that have no value.
     pub without_value: u64,
-    /// `false` if the prefix has over 250,000 artifacts, or the different values have over 16 MiB. Only the first ones are counted then.
+    /// Always `true`. Releases before 0.2.0 count only a part of a large prefix, and then give `false`.
     pub complete: bool,
     /// With `as_of`, the artifacts that may be missing from the counts. Absent if there are none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -105,18 +105,52 @@ pub struct ValueCount {
     pub count: u64,
 }
 
+/// How many artifacts have which attribute.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct AttributeNames {
+    /// The names, the most frequent first: at most `limit`.
+    pub items: Vec<NameCount>,
+    /// The number of different names, including those that `limit` leaves out.
+    pub distinct: u64,
+    /// With `as_of`, the artifacts that may be missing from the counts. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub unknown: Option<UnknownPast>,
+    /// The filters that probably do not mean what was intended. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<FilterWarning>,
+}
+
+/// The artifacts that have one attribute.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct NameCount {
+    /// The name of the attribute.
+    #[schema(example = "owner")]
+    pub name: String,
+    /// The number of artifacts that have a value for it. An empty list is no value.
+    pub count: u64,
+}
+
 /// How many artifacts have which status.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct StatusGroups {
     /// The groups in use, the largest first.
     pub items: Vec<StatusGroup>,
+    /// With `limit`, the number of artifacts in all groups, including those that it leaves out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub total: Option<u64>,
+    /// With `limit`, the number of all groups.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub distinct: Option<u64>,
     /// The next level of ids below the prefix, sorted: at most 100. Each is a prefix, and ends with `/`.
     #[schema(example = json!(["web/"]))]
     pub folders: Vec<String>,
     /// For each of `folders`, the deepest folder that has all its artifacts.
     #[schema(example = json!(["web/docs/adr/"]))]
     pub deepest_folders: Vec<String>,
-    /// `false` if the prefix has over 250,000 artifacts. Only the first 250,000 are counted then.
+    /// Always `true`. Releases before 0.2.0 count only a part of a large prefix, and then give `false`.
     pub complete: bool,
     /// With `as_of`, the artifacts that may be missing from the counts. Absent if there are none.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -57,6 +57,8 @@ async fn lists_and_counts_take_negations_and_alternatives() {
         ("attribute=odd!=x", "c"),
         ("group=Withdrawn,+see+4", "d"),
         ("attribute=owner=zoe", ""),
+        ("search=B", "b"),
+        ("text=ann&except_group=draft", "a"),
     ] {
         assert_eq!(ids(&node, query).await, expected, "{query}");
         let groups = read(&node, &format!("/status-groups?{query}")).await;
@@ -87,7 +89,7 @@ async fn a_filter_that_is_not_understood_gets_a_warning() {
         ("group=!draft", "one group", json!(["except_group=draft"])),
         ("status=draft%7CRejected", "the status", json!(["status=draft", "status=Rejected"])),
     ] {
-        for route in ["/projections?", "/status-groups?", "/attribute-values?name=owner&"] {
+        for route in ["/projections?", "/status-groups?", "/attribute-values?name=owner&", "/attribute-names?"] {
             let warning = &read(&node, &format!("{route}{query}")).await["warnings"][0];
             assert!(warning["detail"].as_str().is_some_and(|text| text.contains(detail)), "{route}{query}: {warning}");
             assert_eq!(warning["suggestion"], suggestion, "{route}{query}");
@@ -106,6 +108,76 @@ async fn a_list_is_sorted_by_an_attribute_across_pages() {
     assert_eq!(ids(&node, "order=-attribute:version").await, "abcde");
     assert_eq!(ids(&node, "order=-attribute:owner&except_group=rejected").await, "bade");
     assert_eq!(node.send(get("/projections?order=version")).await.text("field"), "order");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_list_is_sorted_by_id_title_and_status_in_both_directions() {
+    let node = team().await;
+    put(&node, "e", "e-2", json!({"title": "step 9", "status": "✅ accepted"})).await;
+    put(&node, "b", "b-2", json!({"title": "Step 10"})).await;
+    for (order, expected) in
+        [("-id", "edcba"), ("title", "ebacd"), ("-title", "beacd"), ("status", "aebcd"), ("-status", "dcbea")]
+    {
+        assert_eq!(ids(&node, &format!("order={order}")).await, expected, "{order}");
+    }
+    let next = read(&node, "/projections?limit=1&order=title").await["next"].take();
+    let other_order = format!("/projections?order=-title&page={}", next.as_str().unwrap());
+    assert_eq!(node.send(get(&other_order)).await.text("field"), "page");
+}
+
+#[tokio::test(start_paused = true)]
+async fn lists_and_counts_select_by_the_age_of_the_status() {
+    let node = Node::for_paused_clock();
+    for (artifact, day) in [("a", 3), ("b", 1), ("c", 2)] {
+        put(&node, artifact, artifact, json!({"status": "s", "occurred_at": format!("2026-01-0{day}T00:00:00Z")}))
+            .await;
+    }
+    assert_eq!(ids(&node, "since_before=2026-01-02T00:00:00Z").await, "b");
+    assert_eq!(ids(&node, "since_after=2026-01-02T00:00:00Z").await, "a");
+    let between = "since_after=2026-01-01T00:00:00Z&since_before=2026-01-03T00:00:00Z";
+    assert_eq!(read(&node, &format!("/status-groups?{between}")).await["items"][0]["count"], 1);
+    assert_eq!(node.send(get("/projections?since_before=2h")).await.text("field"), "since_before");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_names_of_attributes_and_the_largest_groups_are_counted() {
+    let node = team().await;
+    let items = json!([{"name": "owner", "count": 3}, {"name": "version", "count": 3}]);
+    assert_eq!(read(&node, "/attribute-names?limit=2").await, json!({"items": items, "distinct": 4}));
+    assert_eq!(read(&node, "/attribute-names?prefix=d").await, json!({"items": [], "distinct": 0}));
+    let largest = read(&node, "/status-groups?limit=1").await;
+    assert_eq!(largest["items"].as_array().unwrap().len(), 1);
+    assert_eq!([&largest["items"][0]["count"], &largest["total"], &largest["distinct"]], [2, 5, 4]);
+}
+
+/// Each step is a fault that users of other search engines have reported, after an update of an index that was in use.
+#[tokio::test(start_paused = true)]
+async fn an_update_leaves_no_old_value_behind_and_takes_no_other_away() {
+    let node = Node::for_paused_clock();
+    put(&node, "a", "a", json!({"status": "s", "attributes": {"tags": ["bar", "Bar"]}})).await;
+    put(&node, "b", "b", json!({"status": "s", "attributes": {"tags": "bar"}})).await;
+    for (step, (tags, query, expected)) in [
+        (json!(["bar", "Bar"]), "attribute=tags=bar", "ab"),
+        (json!("bar"), "attribute=tags=bar", "ab"),
+        (json!("new"), "attribute=tags=bar&attribute=tags=new", ""),
+        (json!("newer"), "attribute=tags=bar", "b"),
+        (json!("other"), "text=newer", ""),
+        (json!(["x", "x"]), "attribute=tags=x", "a"),
+        (json!(["x"]), "attribute=tags=x", "a"),
+        (json!([]), "except_attribute=tags=bar", "a"),
+        (json!(null), "order=attribute:tags", "ba"),
+        (json!(7), "attribute=tags=7", "a"),
+        (json!("7"), "order=attribute:unused", "ab"),
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        ids(&node, query).await;
+        put(&node, "a", &format!("a-{step}"), json!({"title": "t", "attributes": {"tags": tags}})).await;
+        assert_eq!(ids(&node, query).await, expected, "{query}");
+    }
+    let items = json!([{"value": "7", "count": 1}, {"value": "bar", "count": 1}]);
+    assert_eq!(read(&node, "/attribute-values?name=tags").await["items"], items);
 }
 
 #[tokio::test(start_paused = true)]

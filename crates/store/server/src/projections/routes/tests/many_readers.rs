@@ -203,22 +203,18 @@ async fn the_heartbeats_of_thousands_of_feeds_are_spread_out() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn lists_and_counts_are_scanned_once_until_their_own_tenant_writes() {
+async fn lists_and_counts_are_current_without_a_scan() {
     let node = Node::for_paused_clock();
     node.accept("a", "t-1", "draft").await;
-    let read_all = async || {
-        for path in ["/projections?order=since", "/projections?prefix=a", "/status-groups"] {
-            assert!(node.send(get(path)).await.json()["items"][0].is_object(), "{path}");
-        }
-        metric(&node, "plimsoll_artifact_lists_total{source=\"scan\"}").await
-    };
-    assert_eq!(read_all().await, 3);
+    for path in ["/projections?order=since", "/projections?prefix=a", "/status-groups"] {
+        assert_eq!(node.send(get(path)).await.json()["items"][0]["group"], "draft", "{path}");
+    }
     assert_eq!(node.send(get("/status-groups").token(OTHER)).await.json()["items"], json!([]));
-    node.send(post(&transition_of("theirs", "t-1", "s")).token(OTHER)).await;
-    assert_eq!(read_all().await, 4);
     node.accept("a", "t-2", "final").await;
-    assert_eq!(read_all().await, 7);
     assert_eq!(node.send(get("/status-groups")).await.json()["items"][0]["group"], "final");
     node.send(Call::new(Method::DELETE, "/projections/a")).await;
     assert_eq!(node.send(get("/projections?prefix=a")).await.json()["items"], json!([]));
+    for (source, expected) in [("index", 4), ("range", 2), ("scan", 0)] {
+        assert_eq!(metric(&node, &format!("plimsoll_artifact_lists_total{{source=\"{source}\"}}")).await, expected);
+    }
 }
