@@ -45,6 +45,8 @@ pub(super) struct Index {
     /// Once the backlog is applied, the tables have the state of the store at this sequence.
     sequence: u64,
     backlog: VecDeque<HeadChange>,
+    /// How many heads building the base has read, with those of deleted artifacts.
+    heads_read: usize,
     pub(super) followers: Followers,
     /// Set while the tables change. If it stays set, a panic or an error has left them useless.
     is_changing: bool,
@@ -133,6 +135,7 @@ impl Index {
                 self.tables.set(&artifact, |part| together.contains(part));
                 self.is_changing = false;
             }
+            self.heads_read += usize::from(*part == Part::Base);
             bytes += record.len();
             if heads == STEP_HEADS_MAX || bytes >= STEP_BYTES_MAX {
                 progress = Progress::ReadUpTo(id.to_owned());
@@ -179,6 +182,11 @@ impl Index {
         if self.backlog.is_empty() {
             self.backlog = VecDeque::new();
         }
+    }
+
+    /// About how many heads building it again would read.
+    pub(super) fn heads(&self) -> usize {
+        self.heads_read.max(self.tables.artifacts())
     }
 
     pub(super) fn has(&self, part: &Part) -> bool {

@@ -18,7 +18,7 @@ use crate::projection::projections::Projections;
 /// Between reads, changes are applied in batches this far apart. A read applies the rest itself.
 const INTERVAL: Duration = Duration::from_millis(50);
 
-/// An index is dropped when it has had this many changes without a read, and one more for each of its artifacts. Building it again then
+/// An index is dropped when it has had this many changes without a read, and one more for each head of its tenant. Building it again then
 /// costs less than the changes have cost, and the posts of a tenant that nobody lists any more are as quick as before.
 const UNREAD_CHANGES_MIN: usize = if cfg!(test) { 200 } else { 20_000 };
 
@@ -86,7 +86,7 @@ impl Projections {
             _ => Ok(()),
         };
         let lack = index.lack(parts);
-        slot.unread_changes_left = UNREAD_CHANGES_MIN + index.tables.artifacts();
+        slot.unread_changes_left = UNREAD_CHANGES_MIN + index.heads();
         self.indexes.account(tenant, slot);
         built.is_ok().then_some(lack)
     }

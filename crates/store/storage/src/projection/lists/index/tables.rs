@@ -44,7 +44,7 @@ impl Tables {
         self.ids.remove(row);
     }
 
-    pub(crate) fn artifacts(&self) -> usize {
+    pub(super) fn artifacts(&self) -> usize {
         self.statuses.all_rows().len()
     }
 
