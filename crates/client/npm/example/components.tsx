@@ -1,52 +1,93 @@
 import { type AttributeValue, mayPost } from "@plimsoll/client";
 import type { ListFilter } from "@plimsoll/client/query";
-import { useMutation, useQuery } from "@tanstack/react-query";
-import { type ReactNode, type SyntheticEvent, useSyncExternalStore } from "react";
-import { live, plimsoll } from "./store.js";
+import { type UseQueryResult, useMutation, useQuery } from "@tanstack/react-query";
+import { type ReactNode, type SyntheticEvent, useState, useSyncExternalStore } from "react";
+import { live, plimsoll, queries } from "./store.js";
 
 const COLUMNS = ["draft", "in_review", "approved", "rejected"];
+const MOVES = { Approve: "approved", Reject: "rejected", "Move to draft": "draft", "Move to review": "in_review" };
+const CARDS_AT_ONCE = 50;
 
 const text = (value: AttributeValue = "") => [value].flat().join(", ");
+const useFreshness = () => useSyncExternalStore(live.subscribeFreshness, live.freshness, live.serverFreshness);
+
+function useIsReadOnly(idOrPrefix: string): boolean {
+  const { data } = useQuery({ queryKey: ["rights"], queryFn: () => plimsoll.rights() });
+  return data !== undefined && !mayPost(data, idOrPrefix);
+}
 
 export function Notice(): ReactNode {
   const notice = useSyncExternalStore(live.subscribeNotice, live.notice, live.notice);
+  if (useFreshness().isSignedOut) return <p role="status">Sign in to see the current board.</p>;
   return <p role="status">{notice && `${notice}. This page may be out of date.`}</p>;
 }
 
+function Missing({ query }: { query: UseQueryResult }): ReactNode {
+  if (useFreshness().isSignedOut) return null;
+  return <p>{query.isPaused ? "This will load when you are online again." : (query.error?.message ?? "Loading…")}</p>;
+}
+
 export function Board({ filter }: { filter: ListFilter }): ReactNode {
-  const { data, error } = useQuery(live.listQuery(filter));
-  if (data === undefined) return <p>{error?.message ?? "Loading…"}</p>;
-  const cards = data.slice(0, 200);
-  const columns = new Set([...COLUMNS, ...cards.map(({ status }) => status)]);
+  const count = useQuery(live.countQuery(filter));
+  // This also loads the rights before the first card is opened, which may be offline.
+  const isReadOnly = useIsReadOnly(filter.prefix ?? "");
+  if (count.data === undefined) return <Missing query={count} />;
   return (
     <section>
-      <h2>{`${filter.prefix} (${cards.length} of ${data.length})`}</h2>
-      {[...columns].map((column) => (
-        <ul key={column} aria-label={column}>
-          {cards
-            .filter(({ status }) => status === column)
-            .map(({ artifact_id, title, attributes }) => (
-              <li key={artifact_id}>
-                <a href={`#${encodeURIComponent(artifact_id)}`}>{title ?? artifact_id}</a> {text(attributes?.owner)}
-              </li>
-            ))}
-        </ul>
+      <h2>{`${filter.prefix ?? ""} (${count.data.total} in all${isReadOnly ? ", read-only" : ""})`}</h2>
+      {COLUMNS.map((name) => (
+        <Column key={name} name={name} filter={{ ...filter, group: [name] }} />
       ))}
+      <Column name="other" filter={{ ...filter, except_group: COLUMNS }} />
     </section>
   );
 }
 
+function Column({ name, filter }: { name: string; filter: ListFilter }): ReactNode {
+  const [limit, setLimit] = useState(CARDS_AT_ONCE);
+  const page = useQuery(live.pageQuery({ ...filter, limit }));
+  const count = useQuery({ ...live.countQuery(filter), enabled: page.data?.hasMore === true });
+  const showMore = async () => {
+    const longer = live.pageQuery({ ...filter, limit: limit + CARDS_AT_ONCE });
+    // The present cards stay until the others have arrived.
+    await queries.prefetchQuery(longer);
+    if (queries.getQueryData(longer.queryKey)) setLimit(limit + CARDS_AT_ONCE);
+  };
+  if (page.data === undefined) return <Missing query={page} />;
+  const { rows, hasMore } = page.data;
+  if (name === "other" && rows.length === 0 && !hasMore) return null;
+  return (
+    <div>
+      <ul aria-label={name}>
+        {rows.map(({ artifact_id, title, status, attributes }) => (
+          <li key={artifact_id}>
+            <a href={`#${encodeURIComponent(artifact_id)}`}>{title ?? artifact_id}</a> {text(attributes?.owner)}
+            {status !== name && ` (${status})`}
+          </li>
+        ))}
+      </ul>
+      {hasMore && (
+        <button type="button" onClick={showMore}>
+          Show more{count.data && ` (${rows.length} of ${count.data.total})`}
+        </button>
+      )}
+    </div>
+  );
+}
+
 export function Card({ artifact }: { artifact: string }): ReactNode {
-  const { data, error } = useQuery(live.projectionQuery(artifact));
-  const rights = useQuery({ queryKey: ["rights"], queryFn: () => plimsoll.rights() });
-  const isReadOnly = rights.isSuccess && !mayPost(rights.data, artifact);
+  const row = useQuery(live.rowQuery(artifact));
+  const isReadOnly = useIsReadOnly(artifact);
   const post = useMutation({ mutationFn: live.post });
+  const setOwner = (owner: string | null) => post.mutate({ artifact_id: artifact, attributes: { owner } });
   const assign = (event: SyntheticEvent<HTMLFormElement>) => {
     event.preventDefault();
     const owner = String(new FormData(event.currentTarget).get("owner")).trim();
-    post.mutate({ artifact_id: artifact, attributes: { owner: owner || null } });
+    if (owner !== "") setOwner(owner);
+    event.currentTarget.reset();
   };
-  if (data === undefined) return <p>{error?.message ?? "Loading…"}</p>;
+  const { data } = row;
+  if (data === undefined) return <Missing query={row} />;
   if (data === null) return <p>{artifact} has no status.</p>;
   return (
     <article>
@@ -57,16 +98,20 @@ export function Card({ artifact }: { artifact: string }): ReactNode {
       ))}
       {isReadOnly && <p>Only its team can change this card.</p>}
       <fieldset disabled={isReadOnly}>
-        <button type="button" onClick={() => post.mutate({ artifact_id: artifact, status: "approved" })}>
-          Approve
-        </button>
-        <button type="button" onClick={() => post.mutate({ artifact_id: artifact, status: "rejected" })}>
-          Reject
-        </button>
+        {Object.entries(MOVES).map(([label, status]) => (
+          <button key={status} type="button" onClick={() => post.mutate({ artifact_id: artifact, status })}>
+            {label}
+          </button>
+        ))}
         <form onSubmit={assign}>
           <input name="owner" aria-label="New owner" placeholder="New owner" />
           <button type="submit">Assign</button>
         </form>
+        {data.attributes?.owner !== undefined && (
+          <button type="button" onClick={() => setOwner(null)}>
+            Remove owner
+          </button>
+        )}
       </fieldset>
     </article>
   );

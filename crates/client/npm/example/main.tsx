@@ -4,9 +4,9 @@ import { QueryClientProvider, useMutation } from "@tanstack/react-query";
 import { type ReactNode, StrictMode, useState, useSyncExternalStore } from "react";
 import { createRoot } from "react-dom/client";
 import { Board, Card, Edits, Notice } from "./components.js";
-import { presentUser, signIn } from "./session.js";
+import { presentUser, signIn, signOut } from "./session.js";
 import { attribute, prefixes, token } from "./settings.js";
-import { live, queries } from "./store.js";
+import { queries } from "./store.js";
 import TEAMS from "./users.json" with { type: "json" };
 
 function subscribeToHash(listener: () => void): () => void {
@@ -14,37 +14,53 @@ function subscribeToHash(listener: () => void): () => void {
   return () => removeEventListener("hashchange", listener);
 }
 
-function Users(): ReactNode {
-  const [user, setUser] = useState(presentUser);
-  const { isSignedOut } = useSyncExternalStore(live.subscribeFreshness, live.freshness);
-  const signingIn = useMutation({
-    mutationFn: signIn,
+/** A `%` that was typed into the address stands for itself. */
+function selectedArtifact(): string {
+  const text = location.hash.slice(1);
+  try {
+    return decodeURIComponent(text);
+  } catch {
+    return text;
+  }
+}
+
+function Users({ user, onChange }: { user: string | null; onChange: (user: string | null) => void }): ReactNode {
+  const change = useMutation({
+    mutationFn: async (name: string | null) => (name === null ? signOut() : signIn(name)),
     networkMode: "always",
     onSuccess: (_, name) => {
-      setUser(name);
+      onChange(name);
       // Live queries would notice within five seconds. The rights are an ordinary query.
       void queries.resetQueries();
     },
   });
   return (
     <nav>
-      {isSignedOut || user === null ? "Sign in as" : `Signed in as ${user}. Switch to`}
+      {user === null ? "Sign in as" : `You are ${user}. Switch to`}
       {Object.entries(TEAMS).map(([name, teams]) => (
-        <button key={name} type="button" onClick={() => signingIn.mutate(name)}>
+        <button key={name} type="button" onClick={() => change.mutate(name)}>
           {`${name} (${teams.join(" and ")})`}
         </button>
       ))}
-      {signingIn.isError && "Signing in has failed."}
+      {user !== null && (
+        <button type="button" onClick={() => change.mutate(null)}>
+          Sign out
+        </button>
+      )}
+      {change.isError && "Signing in has failed."}
     </nav>
   );
 }
 
-function App(): ReactNode {
-  const selected = useSyncExternalStore(subscribeToHash, () => decodeURIComponent(location.hash.slice(1)));
+function Boards(): ReactNode {
+  const selected = useSyncExternalStore(subscribeToHash, selectedArtifact);
+  const close = () => {
+    const { scrollX, scrollY } = window;
+    location.hash = "";
+    scrollTo(scrollX, scrollY);
+  };
   return (
-    <QueryClientProvider client={queries}>
-      <h1>Board{attribute.length > 0 && ` with ${attribute.join(" and ")}`}</h1>
-      {typeof token === "function" && <Users />}
+    <>
       <Notice />
       <main>
         <div>
@@ -53,10 +69,27 @@ function App(): ReactNode {
           ))}
         </div>
         <aside>
+          {selected && (
+            <button type="button" onClick={close}>
+              Close
+            </button>
+          )}
           {selected ? <Card key={selected} artifact={selected} /> : <p>Select a card.</p>}
           <Edits />
         </aside>
       </main>
+    </>
+  );
+}
+
+function App(): ReactNode {
+  const [user, setUser] = useState(presentUser);
+  const hasUsers = typeof token === "function";
+  return (
+    <QueryClientProvider client={queries}>
+      <h1>Board{attribute.length > 0 && ` with ${attribute.join(" and ")}`}</h1>
+      {hasUsers && <Users user={user} onChange={setUser} />}
+      {(!hasUsers || user !== null) && <Boards />}
     </QueryClientProvider>
   );
 }

@@ -22,6 +22,11 @@ export async function signIn(user: string): Promise<void> {
   session = begun;
 }
 
+export function signOut(): void {
+  sessionStorage.removeItem("user");
+  session = undefined;
+}
+
 export async function accessToken(): Promise<string> {
   if (session !== undefined && performance.now() < session.renewAt) return session.token;
   const user = presentUser();
@@ -36,7 +41,7 @@ export async function accessToken(): Promise<string> {
 
 async function fetchSession(user: string | null): Promise<Session> {
   const response = user === null ? undefined : await fetch(`/token?${new URLSearchParams({ user })}`);
-  if (!response?.ok) throw new Error("Sign in to see the board.");
+  if (!response?.ok) throw new Error("The session has ended.");
   const { token, lifetimeMs } = await response.json();
   return { token, renewAt: performance.now() + lifetimeMs - MARGIN_MS };
 }

@@ -1,4 +1,4 @@
-// Tests the rules of the board against three real regions. Run it with: npx plimsoll dev run -- node --test
+// Tests the rules of the board against three real regions. Run it with: npx @plimsoll/cli dev run -- node --test
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -19,7 +19,7 @@ function signIn(user, endpoints) {
 }
 
 function move(client, card, status) {
-  const body = { artifact_id: card, transition_id: randomUUID(), status, produced_refs: [] };
+  const body = { artifact_id: card, transition_id: randomUUID(), status };
   return client.post("/projections/transitions", { body });
 }
 

@@ -40,6 +40,26 @@ for (const schema of Object.values(document.components.schemas)) {
 }
 const types = astToString(await openapiTS(document)).replaceAll(`"${ANY_OTHER}"`, "(string & {})");
 
+// A few required fields are enough to tell a node's JSON from that of another server.
+const FIELDS_MAX = 3;
+const requiredBy = ({ $ref, required = [], allOf = [] } = {}) =>
+  $ref ? requiredBy(document.components.schemas[$ref.split("/").pop()]) : [...required, ...allOf.flatMap(requiredBy)];
+const formsOf = ([status, { content = {} }]) => {
+  const fieldsOf = (type) => (type === "application/json" ? requiredBy(content[type].schema) : []);
+  const forms = Object.keys(content).map((type) => [Number(status), type, ...fieldsOf(type).slice(0, FIELDS_MAX)]);
+  return forms.length === 0 ? [[Number(status)]] : forms;
+};
+const successes = {};
+for (const [path, operations] of Object.entries(document.paths)) {
+  for (const [method, { responses = {} }] of Object.entries(operations)) {
+    const listed = Object.entries(responses).filter(([status]) => status.startsWith("2"));
+    successes[`${method.toUpperCase()} ${path}`] = listed.flatMap(formsOf);
+  }
+}
+const forms = `/** The status, the content type and some fields of each successful response, by its method and path. */
+export const SUCCESSES: Record<string, [number, ...string[]][]> = ${JSON.stringify(successes)};\n`;
+
 await mkdir(GENERATED, { recursive: true });
 await writeFile(new URL("problems.ts", GENERATED), names);
+await writeFile(new URL("successes.ts", GENERATED), forms);
 await writeFile(new URL("api.ts", GENERATED), types);

@@ -231,8 +231,8 @@ class Follower {
         this.#call({ limit: 1_000, ...this.#listing }, signal),
         this.#position,
       );
-      const { response } = await this.#nodes.send("GET", "/projections", call, which);
-      const { items, next }: components["schemas"]["ProjectionPage"] = await response.json();
+      const { json } = await this.#nodes.send("GET", "/projections", call, which);
+      const { items, next } = json as components["schemas"]["ProjectionPage"];
       for (const projection of items) {
         this.#versions.note(projection.artifact_id, projection);
         yield { type: "present", ...projection };

@@ -7,7 +7,7 @@ import { type Followed, type FollowOptions, followChanges } from "./changes.js";
 import type { components, paths } from "./generated/api.js";
 import { Nodes, type Options } from "./nodes.js";
 import { positioned } from "./positions.js";
-import { isJson, isProblem, type ProblemName } from "./problem.js";
+import { isProblem, type ProblemName } from "./problem.js";
 
 type Schemas = components["schemas"];
 export type Accepted = Schemas["Accepted"];
@@ -25,6 +25,7 @@ export type Retirement = Schemas["Retirement"];
 export type Rights = Schemas["Rights"];
 export type StatusGroups = Schemas["StatusGroups"];
 export type AttributeValues = Schemas["AttributeValues"];
+export type AttributeNames = Schemas["AttributeNames"];
 type CountQuery = NonNullable<paths["/status-groups"]["get"]["parameters"]["query"]>;
 export type TokenAndTime = Schemas["TokenAndTime"];
 export type Whereabouts = Schemas["Whereabouts"];
@@ -57,7 +58,7 @@ export class Plimsoll {
   }
 
   /**
-   * A client whose reads of artifacts, histories, cursors and the list have at least what the change feed had at a
+   * A client whose reads of artifacts, histories, cursors, lists and counts have at least what the change feed had at a
    * `position`, at whichever member they arrive. If none has that in time, they fail with `not-yet-replicated`.
    * A position that is not portable is ignored.
    */
@@ -115,15 +116,20 @@ export class Plimsoll {
   ): Promise<Answer<Data<M, Path>>> {
     const verb = method.toUpperCase();
     const call = positioned(verb, path as string, prepared(given[0]), this.#position);
-    if (path === "/projections/transitions") checked((call.body as NewTransition | undefined)?.attributes);
-    const { response } = await this.#nodes.send(
+    if (path === "/projections/transitions") {
+      const post = call.body as NewTransition | undefined;
+      checked(post?.attributes);
+      // During an upgrade, a member of 0.1.9 requires the field.
+      call.body = { ...post, produced_refs: post?.produced_refs ?? [] };
+    }
+    const { response, json } = await this.#nodes.send(
       verb,
       path as string,
       withAck(verb, path as string, call, this.#options.ack),
     );
     const { status, headers } = response;
     const isEmpty = status === 204 || status === 304;
-    const data = isEmpty ? undefined : isJson(response) ? await response.json() : response;
+    const data = isEmpty ? undefined : json === undefined ? response : json;
     return { status, headers, data: data as Data<M, Path> };
   }
 
@@ -213,12 +219,13 @@ export class Plimsoll {
   }
 
   /** How many artifacts have which value of an attribute, the most frequent first. */
-  attributeValues(
-    name: string,
-    filter: CountQuery & { limit?: number } = {},
-    signal?: AbortSignal,
-  ): Promise<AttributeValues> {
+  attributeValues(name: string, filter: CountQuery = {}, signal?: AbortSignal): Promise<AttributeValues> {
     return this.get("/attribute-values", { query: { ...filter, name }, ...(signal && { signal }) });
+  }
+
+  /** How many artifacts have which attribute, the most frequent first. */
+  attributeNames(filter: CountQuery = {}, signal?: AbortSignal): Promise<AttributeNames> {
+    return this.get("/attribute-names", { query: filter, ...(signal && { signal }) });
   }
 
   /** The latest retirement of each artifact: since a time in RFC 3339, and by the API token with a name, if these are given. */

@@ -13,8 +13,8 @@ const AGE_MS_MAX = 7 * 24 * 3_600_000;
 /** A time that is further ahead of the node's clock than this many milliseconds comes from a clock that runs fast. */
 const AHEAD_MS_MAX = 1_000;
 
-/** A transition whose `transition_id` and `produced_refs` may be left out. */
-export type LivePost = Omit<NewTransition, "transition_id" | "produced_refs"> &
+/** A transition whose `transition_id` may be left out. */
+export type LivePost = Omit<NewTransition, "transition_id"> &
   Partial<NewTransition> & {
     /** Refuse the edit unless the artifact still has this `committed_version`. If it is empty, the artifact must be new. */
     if_match?: string;
@@ -25,8 +25,8 @@ export interface Edit {
   readonly id: string;
   /**
    * - `pending`: no node has accepted it yet. It is sent again until one answers.
-   * - `lost`: a node has accepted it, but a later change wins over some of it.
-   * - `failed`: it was refused, or is too old to be sent.
+   * - `lost`: a node has accepted it, but a later change or a deletion wins over some of it.
+   * - `failed`: a node has refused it, or is too old to be sent.
    */
   readonly state: "pending" | "lost" | "failed";
   /** If an edit has lost or failed in another page, only its `artifact_id` and `transition_id` are left. */
@@ -37,7 +37,8 @@ export interface Edit {
 
 /** An edit with all that is needed to send it. This is the stored format, so later releases have to read it. */
 export interface EditRecord {
-  readonly id: string;
+  /** It is fixed once the edit is submitted. */
+  id: string;
   /** As the page has given it. */
   post: NewTransition;
   state: Edit["state"];
@@ -47,6 +48,8 @@ export interface EditRecord {
   /** Absent until the `token` function has returned a token. */
   author?: Identity | undefined;
   ifMatch?: string | undefined;
+  /** `if_match` as the page has given it. */
+  givenIfMatch?: string | undefined;
   /** The `since` of a status that the edit repeats. It is only shown: the node keeps the age by itself. */
   shownSince?: string | undefined;
   /** The time of the click by the node's clock. Absent while the page cannot tell. */
@@ -73,16 +76,18 @@ export function newEdit(
     produced_refs: rest.produced_refs ?? [],
   };
   // A copy, because the page may change its lists before the edit is sent.
-  return { id, post: JSON.parse(JSON.stringify(post)), state: "pending", ifMatch: if_match, wallMs };
+  const copy = JSON.parse(JSON.stringify(post));
+  return { id, post: copy, state: "pending", ifMatch: if_match, givenIfMatch: if_match, wallMs };
 }
 
 /** Gives the time and the user of an edit that was never submitted to another post. */
-export function replacePost(edit: EditRecord, given: LivePost): void {
-  const { post, ifMatch } = newEdit(given, edit.wallMs, edit.id);
+export function replacePost(edit: EditRecord, given: LivePost, id = edit.id): void {
+  const { post, ifMatch } = newEdit(given, edit.wallMs, id);
   const isSameStatus = post.artifact_id === edit.post.artifact_id && post.status === edit.post.status;
   if (!isSameStatus) edit.shownSince = undefined;
-  edit.post = post;
-  edit.ifMatch = ifMatch;
+  // The condition may have been moved past the user's own edits since the click.
+  const hasSameCondition = post.artifact_id === edit.post.artifact_id && ifMatch === edit.givenIfMatch;
+  Object.assign(edit, { id, post }, hasSameCondition ? {} : { ifMatch, givenIfMatch: ifMatch });
 }
 
 /** Why an attempt has failed, for a user. */

@@ -9,6 +9,8 @@ import type { Loss, Posts } from "./posts.js";
 import { isProblem } from "./problem.js";
 import { EDITS_MAX, EditStorage } from "./storage.js";
 import type { Match, Session } from "./user.js";
+import { isOlderState, type Versioned, versionOf } from "./versions.js";
+import { atMost } from "./waiting.js";
 
 /** How long an edit of another tab is left to that tab, in milliseconds. */
 const OTHER_TAB_MS = 3_000;
@@ -16,11 +18,15 @@ const OTHER_TAB_MS = 3_000;
 /** A click that is older than this many milliseconds was made in an earlier page, which saw other versions. */
 const CLICK_MS_MAX = 1_000;
 
+/** How long the report of a lost status waits for a node to say whether the artifact is deleted, in milliseconds. */
+const EXPLANATION_MS = 3_000;
+
 interface Surroundings {
   session: Session;
   clock: NodeClock;
   posts: Posts;
   storage: EditStorage;
+  readVersion(artifact: string): Promise<Versioned>;
   /** `list` has changed. */
   onChange(): void;
   /** A node has accepted or refused an edit. */
@@ -32,6 +38,7 @@ export class Edits {
   readonly #clock: NodeClock;
   readonly #posts: Posts;
   readonly #storage: EditStorage;
+  readonly #readVersion: Surroundings["readVersion"];
   readonly #onChange: () => void;
   readonly #onAnswer: () => void;
   readonly #outbox: Outbox;
@@ -40,16 +47,23 @@ export class Edits {
   readonly #outcomes = new Map<string, Promise<Accepted>>();
   /** The edits for which the `token` function is being asked who has clicked. */
   readonly #attributions = new Map<EditRecord, Promise<void>>();
+  /** The clicks whose mutations TanStack Query still holds back. */
+  readonly #held = new Set<EditRecord>();
+  /** The accepted edits whose status has lost, until it is known to what. They are still listed as pending. */
+  readonly #explanations = new Map<EditRecord, Promise<void>>();
+  /** Pending edits whose end another tab has reported, and the user has dismissed there. */
+  readonly #dismissed = new WeakSet<EditRecord>();
   #list: readonly Edit[] | undefined;
   #running: AbortController | undefined;
   #closingGuard: AbortController | undefined;
   #adoption: ReturnType<typeof setTimeout> | undefined;
 
-  constructor({ session, clock, posts, storage, onChange, onAnswer }: Surroundings) {
+  constructor({ session, clock, posts, storage, readVersion, onChange, onAnswer }: Surroundings) {
     this.#session = session;
     this.#clock = clock;
     this.#posts = posts;
     this.#storage = storage;
+    this.#readVersion = readVersion;
     this.#onChange = onChange;
     this.#onAnswer = onAnswer;
     this.#outbox = new Outbox(session, clock, {
@@ -75,7 +89,7 @@ export class Edits {
     this.#running = new AbortController();
     const { signal } = this.#running;
     listenToWindow("pagehide", () => this.#outbox.flush(), signal);
-    listenToWindow("storage", ({ key }) => EditStorage.isKey(key) && this.#adoptLater(), signal);
+    listenToWindow("storage", (event) => this.#noteOtherTab(event), signal);
     const onOnline = (): void => {
       this.#outbox.interrupt();
       this.resume();
@@ -129,6 +143,16 @@ export class Edits {
     return outcome;
   }
 
+  /** An edit may be submitted later. It is neither shown nor stored until then, so the browser asks before it closes the page. */
+  hold(edit: EditRecord): void {
+    this.#held.add(edit);
+    this.#guardClosing();
+  }
+
+  release(edit: EditRecord): void {
+    if (this.#held.delete(edit)) this.#guardClosing();
+  }
+
   /** Removes an edit that has lost or failed from the list. */
   dismiss(id: string): void {
     const edit = this.#listed.get(id);
@@ -137,8 +161,7 @@ export class Edits {
 
   /** A later change wins over some fields of an accepted edit, or a deletion hides it. */
   noteLoss(edit: EditRecord, loss: Loss): void {
-    if (loss === "deleted") this.#report(edit, "lost", "the artifact was deleted");
-    else this.#report(edit, "lost", `a later change has replaced its ${new Intl.ListFormat("en").format(loss)}`);
+    if (!this.#explanations.has(edit)) this.#report(edit, "lost", describeLoss(loss));
   }
 
   /** A node may be reachable again. */
@@ -162,6 +185,10 @@ export class Edits {
   adoptStored(): void {
     if (this.#running === undefined || this.#running.signal.aborted) return;
     const { identity } = this.#session;
+    for (const edit of this.#listed.values()) {
+      // A page in the back/forward cache misses the events of the storage.
+      if (edit.state !== "pending" && this.#storage.wasRemoved(edit)) this.#forget(edit);
+    }
     for (const edit of this.#listed.values()) {
       if (this.#match(edit) !== "same" || identity?.tenant === undefined || edit.author?.tenant !== undefined) continue;
       edit.author = identity;
@@ -199,7 +226,11 @@ export class Edits {
     outcome.catch(() => {});
   }
 
-  #adoptLater(): void {
+  #noteOtherTab(event: StorageEvent): void {
+    if (!EditStorage.isKey(event.key)) return;
+    const dismissed = this.#listed.get(EditStorage.dismissedId(event) ?? "");
+    if (dismissed?.state === "pending") this.#dismissed.add(dismissed);
+    else if (dismissed !== undefined) this.#forget(dismissed);
     // Each write of the other tab postpones this, so its usual edits are done by then.
     clearTimeout(this.#adoption);
     this.#adoption = setTimeout(() => this.adoptStored(), OTHER_TAB_MS);
@@ -221,7 +252,9 @@ export class Edits {
         this.#keep(edit);
         this.#requireAuthor(edit);
       }
-      return await this.#outbox.send(edit).finally(this.#onAnswer);
+      const accepted = await this.#outbox.send(edit).finally(this.#onAnswer);
+      await this.#explanations.get(edit);
+      return accepted;
     } catch (error) {
       this.#posts.remove(edit);
       if (error instanceof PostponedError) this.#unlist(edit);
@@ -238,22 +271,38 @@ export class Edits {
   }
 
   #noteReceipt(edit: EditRecord, { accepted, isRepeat }: Receipt): void {
-    this.#forget(edit);
     const later = this.#posts.editsAfter(edit);
+    const held = [...this.#held].filter(({ post }) => post.artifact_id === edit.post.artifact_id);
     // The user's own change must not make the condition of the next one fail.
-    const chained = isRepeat ? [] : later.filter(({ ifMatch }) => ifMatch !== undefined && ifMatch === edit.ifMatch);
-    for (const next of chained) {
+    const isChained = ({ ifMatch }: EditRecord) => !isRepeat && ifMatch !== undefined && ifMatch === edit.ifMatch;
+    for (const next of [...later, ...held].filter(isChained)) {
       next.ifMatch = accepted.committed_version;
-      this.#keep(next);
+      if (!this.#held.has(next)) this.#keep(next);
     }
-    const hasLostStatus = accepted.superseded && edit.post.status && !later.some(({ post }) => post.status);
+    const hasLostStatus = accepted.superseded && edit.post.status && !this.#posts.isStatusReplaced(edit);
     if (accepted.undone) this.#report(edit, "lost", "it was undone");
-    else if (hasLostStatus) this.noteLoss(edit, ["status"]);
+    else if (hasLostStatus) this.#explanations.set(edit, this.#reportLostStatus(edit, accepted));
+    else this.#forget(edit);
     this.#posts.noteAccepted(edit, accepted, isRepeat);
+  }
+
+  /** A receipt does not say whether a later status or a deletion has won. */
+  async #reportLostStatus(edit: EditRecord, accepted: Accepted): Promise<void> {
+    const state = await atMost(EXPLANATION_MS, this.#readVersion(edit.post.artifact_id)).catch(() => undefined);
+    this.#explanations.delete(edit);
+    // The user has changed. The edit is still stored, and the receipt of its repeat leads here again.
+    if (this.#listed.get(edit.id) !== edit) return;
+    const isKnown = state !== undefined && versionOf(state) !== undefined && !isOlderState(state, accepted);
+    if (isKnown) this.noteLoss(edit, state.committed_version === null ? "deleted" : ["status"]);
+    else this.#report(edit, "lost", "a later change or a deletion has replaced its status");
   }
 
   #report(edit: EditRecord, state: "lost" | "failed", reason: string): void {
     if (edit.state !== "pending") return;
+    if (this.#dismissed.has(edit)) {
+      this.#forget(edit);
+      return;
+    }
     const { nowMs } = this.#clock;
     Object.assign(edit, { state, reason, endedAt: nowMs === undefined ? undefined : timeOf(nowMs) });
     this.#listed.set(edit.id, edit);
@@ -290,12 +339,23 @@ export class Edits {
 
   /** Makes the browser ask before it closes the page. Only while that is needed, as it can prevent the back/forward cache. */
   #guardClosing(): void {
-    if (!this.#storage.hasUnstored || this.#running?.signal.aborted) {
+    if ((!this.#storage.hasUnstored && this.#held.size === 0) || this.#running?.signal.aborted) {
       this.#closingGuard?.abort();
       this.#closingGuard = undefined;
     } else if (this.#closingGuard === undefined) {
       this.#closingGuard = new AbortController();
-      listenToWindow("beforeunload", (event) => event.preventDefault(), this.#closingGuard.signal);
+      listenToWindow("beforeunload", askBeforeClosing, this.#closingGuard.signal);
     }
   }
+}
+
+function askBeforeClosing(event: BeforeUnloadEvent): void {
+  event.preventDefault();
+  // Chrome and Edge before 119 ask only if this is set.
+  event.returnValue = true;
+}
+
+function describeLoss(loss: Loss): string {
+  if (loss === "deleted") return "the artifact was deleted";
+  return `a later change has replaced its ${new Intl.ListFormat("en").format(loss)}`;
 }

@@ -3,7 +3,7 @@
 // Only requests and feeds start probes, so an unused client sends nothing. A runtime such as Cloudflare Workers may drop
 // a probe without settling it. That is why probes are scheduled by their start times, and waited for with time limits.
 
-import { isJson } from "./problem.js";
+import { arrive, isSuccess } from "./responses.js";
 import { atMost, BackOff, sleep } from "./waiting.js";
 
 /** How often an endpoint is measured, in milliseconds. */
@@ -131,9 +131,10 @@ export class Endpoint {
       const response = await this.#fetcher(`${this.url}/readyz`, { signal: timeout.signal });
       const roundTrip = performance.now() - startedAt;
       this.noteResponse(response);
+      const arrived = await arrive(response);
       // A connection is reused only if its response was read to the end.
-      await response.arrayBuffer();
-      return response.ok && isJson(response) ? roundTrip : undefined;
+      if (!response.bodyUsed) await response.arrayBuffer();
+      return isSuccess("GET /readyz", arrived) ? roundTrip : undefined;
     } catch {
       return undefined;
     } finally {

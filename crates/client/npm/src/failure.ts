@@ -1,7 +1,8 @@
 // Why an attempt has failed, and what may be tried next.
 
 import type { Endpoint } from "./endpoints.js";
-import { type Problem, ProblemError, readProblem, UnansweredError } from "./problem.js";
+import { isNodeProblem, type Problem, ProblemError, UnansweredError } from "./problem.js";
+import type { Arrived } from "./responses.js";
 
 /** The problems after which a write is stored, or may be. */
 const MAY_HAVE_EFFECT = new Set(["internal", "outcome-unknown", "storage-failed", "under-replicated"]);
@@ -38,20 +39,23 @@ export function unanswered(endpoint: Endpoint, cause: unknown): Failure {
   return { error, origin: "route", isPassing: true, isWithoutEffect: isUnsent(cause) };
 }
 
-export async function refusal(endpoint: Endpoint, response: Response): Promise<Failure> {
-  const { status, headers } = response;
+/** Something else than a node has responded, or a node to a request that a redirect has altered. */
+export function foreign(endpoint: Endpoint, { status, headers, body, redirected }: Response): Failure {
+  body?.cancel().catch(() => {});
+  if (!BAD_REQUEST.has(status)) endpoint.noteFailure();
+  const how = redirected ? "after a redirect" : "and not as a node does";
+  const message = `${endpoint.url} has answered with ${status}, ${how}`;
+  const error = BAD_REQUEST.has(status) ? new ProxyRefusalError(message) : new UnansweredError(message);
+  const isPassing = status >= 500 || status === 408 || status === 429;
+  // A proxy that has timed out or lost its client (499) may have passed the request on.
+  const isWithoutEffect = status >= 400 && status < 499 && status !== 408;
+  return { error, origin: "route", isPassing, isWithoutEffect, retryAfterMs: retryAfterMsOf(headers) };
+}
+
+export function refusal(endpoint: Endpoint, { response, json: problem }: Arrived): Failure {
+  if (!isNodeProblem(problem)) return foreign(endpoint, response);
+  const { headers } = response;
   const retryAfterMs = retryAfterMsOf(headers);
-  const problem = await readProblem(response).catch(() => null);
-  if (problem === null) {
-    response.body?.cancel().catch(() => {});
-    if (!BAD_REQUEST.has(status)) endpoint.noteFailure();
-    const message = `${endpoint.url} has answered with ${status}, and not as a node does`;
-    const error = BAD_REQUEST.has(status) ? new ProxyRefusalError(message) : new UnansweredError(message);
-    const isPassing = status >= 500 || status === 408 || status === 429;
-    // A proxy that has timed out or lost its client (499) may have passed the request on.
-    const isWithoutEffect = status >= 400 && status < 499 && status !== 408;
-    return { error, origin: "route", isPassing, isWithoutEffect, retryAfterMs };
-  }
   const name = problem.type.split(":").pop();
   if (name === "not-ready" || name === "storage-failed") endpoint.noteFailure();
   const isPassing = isPassingProblem(problem);

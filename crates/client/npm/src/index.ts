@@ -7,6 +7,7 @@ export type { Followed, FollowOptions } from "./changes.js";
 export {
   type Accepted,
   type Answer,
+  type AttributeNames,
   type AttributeValues,
   type ComparedChange,
   type Comparison,

@@ -2,12 +2,20 @@
 
 import type { Plimsoll } from "./client.js";
 import { digest } from "./digest.js";
-import { type Conditions, hasConditions } from "./filter.js";
+import { hasConditions, type PageOptions } from "./filter.js";
 
-export type Kind = "cursor" | "projection" | "live-list";
+/** The kinds of queries for one artifact. */
+export const ARTIFACT_KINDS = ["cursor", "projection", "row"] as const;
+
+/** The kinds of queries for the artifacts with a prefix. */
+export const LIST_KINDS = ["live-list", "live-page", "live-count"] as const;
+
+export type Kind = (typeof ARTIFACT_KINDS)[number] | (typeof LIST_KINDS)[number];
+
+export const isListKind = (kind: unknown): boolean => LIST_KINDS.some((known) => known === kind);
 
 /** Ends a key that needs more than its kind and its id. */
-export interface KeyFilter extends Conditions {
+export interface KeyFilter extends Omit<PageOptions, "prefix"> {
   /** The name of the client. The first client of a `QueryClient` needs none. */
   readonly client?: string;
 }
@@ -30,7 +38,7 @@ export function clientName(plimsoll: Plimsoll, cache: object): string | undefine
   return FIRST_CLIENTS.get(cache) === name ? undefined : name;
 }
 
-export function newKey(kind: Kind, id: string, conditions: Conditions, client: string | undefined): Key {
+export function newKey(kind: Kind, id: string, conditions: KeyFilter, client: string | undefined): Key {
   const filter = { ...conditions, ...(client !== undefined && { client }) };
   return Object.keys(filter).length === 0 ? ["plimsoll", kind, id] : ["plimsoll", kind, id, filter];
 }
@@ -38,8 +46,9 @@ export function newKey(kind: Kind, id: string, conditions: Conditions, client: s
 export function isKeyOf(client: string | undefined, key: readonly unknown[]): key is Key {
   const [name, kind, id] = key;
   const filter = key[3] as KeyFilter | null | undefined;
-  const isKnownKind = kind === "cursor" || kind === "projection" || kind === "live-list";
-  const hasFilter = client !== undefined || (kind === "live-list" && hasConditions(filter));
+  const isKnownKind = isListKind(kind) || ARTIFACT_KINDS.some((known) => known === kind);
+  const selects = hasConditions(filter) || filter?.order !== undefined || kind === "live-page";
+  const hasFilter = client !== undefined || (isListKind(kind) && selects);
   const hasShape = key.length === (hasFilter ? 4 : 3) && name === "plimsoll" && isKnownKind && typeof id === "string";
   return hasShape && filter?.client === client;
 }

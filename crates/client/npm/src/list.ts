@@ -1,88 +1,66 @@
 // The subject of a live list. It is read once, and then kept current from the events alone.
 //
-// The node applies a filter to reads, but not to the feed. So the list also has entries for artifacts that do
-// not match, and their versions keep an older response from bringing a row back.
+// A list with a limit holds only the beginning: all matching rows up to its last one. That is one more condition of its filter.
 
-import type { ProjectionSummary } from "./client.js";
-import { type Optimistic, optimistic, type PendingFields } from "./fields.js";
-import { type Conditions, hasConditions, matches } from "./filter.js";
-import { type Coverage, Newest } from "./newest.js";
+import { Entries, type Entry } from "./entries.js";
+import { optimistic, type PendingFields } from "./fields.js";
+import { hasConditions, type ListSelection, matches } from "./filter.js";
+import type { Coverage } from "./newest.js";
+import { type Compare, comparison } from "./order.js";
 import type { Posts } from "./posts.js";
-import type { Reader } from "./reader.js";
+import type { ListRead, Reader } from "./reader.js";
+import { areIdentical, areSameRows, type Index, indexOf, isSameRow, type ListRow, rowOf } from "./rows.js";
 import type { Change, Subject } from "./subjects.js";
 import { isOlderState, type Versioned } from "./versions.js";
-
-const ROW_FIELDS = [
-  "artifact_id",
-  "committed_version",
-  "status",
-  "group",
-  "since",
-  "title",
-  "url",
-  "attributes",
-] as const;
-
-/** An artifact in a live list. It may lack `group` while it shows a pending status, because only the node knows the groups. */
-export type ListRow = Optimistic<
-  Pick<ProjectionSummary, Exclude<(typeof ROW_FIELDS)[number], "group">> & { group?: string }
->;
 
 /** For each list that a query has shown, the same without the page's pending posts. */
 const CONFIRMED = new WeakMap<readonly ListRow[], readonly ListRow[]>();
 
+/** The lists that have only the node's rows. The page cannot have edited them. */
+const UNEDITED = new WeakSet<readonly ListRow[]>();
+
 /** The pending fields from which each optimistic row was made. */
 const SOURCES = new WeakMap<ListRow, PendingFields>();
 
-/** For each list that was searched, the place of each artifact and the group of each status. */
-const INDEXES = new WeakMap<readonly ListRow[], Index>();
-
-interface Index {
-  places: Map<string, number>;
-  groups: Map<string, ListRow["group"]>;
-}
-
-/** A retired artifact keeps its entry, so that a node that lags cannot bring it back. */
-interface Entry {
-  newest: Newest;
-  row: ListRow | undefined;
-  /** Whether it has a row that matches the filter. */
-  isListed: boolean;
-}
-
 export class ListSubject implements Subject<readonly ListRow[]> {
-  readonly #prefix: string;
-  readonly #conditions: Conditions;
+  readonly #selection: ListSelection;
+  readonly #compare: Compare;
   /** The group of each spelling in the conditions, as of the latest read. */
   #groups: ReadonlyMap<string, string> = new Map();
   readonly #posts: Posts | undefined;
-  readonly #entries = new Map<string, Entry>();
+  #entries: Entries;
   /** `complete`: no artifact can be missing. `doubtful`: the list has to be read again. */
   #state: "unread" | "doubtful" | "complete" = "unread";
-  #summary: { rows: readonly ListRow[]; isFollowed: boolean } = { rows: [], isFollowed: true };
-  #hasChanged = false;
+  /** The rows after this one are unknown. It need not be in the list any more. */
+  #last: ListRow | undefined;
+  #runningReads = 0;
 
-  constructor(prefix: string, conditions: Conditions, posts?: Posts) {
-    this.#prefix = prefix;
-    this.#conditions = conditions;
+  constructor(selection: ListSelection, posts?: Posts) {
+    this.#selection = selection;
+    this.#compare = comparison(selection.order);
+    this.#entries = new Entries(this.#compare);
     this.#posts = posts;
   }
 
+  /** Whether further rows may follow the latest ones. */
+  get isPart(): boolean {
+    return this.#last !== undefined;
+  }
+
   isCurrent(data: readonly ListRow[]): boolean {
-    if (this.#state !== "complete") return false;
-    const { rows, isFollowed } = this.#summarize();
-    return isFollowed && areSameRows(data, rows);
+    return this.#state === "complete" && areSameRows(data, this.#rows()) && this.#entries.areFollowed;
   }
 
   isSuperseded(data: readonly ListRow[]): boolean {
-    return this.#state !== "unread" && !areSameRows(data, this.#summarize().rows);
+    return this.#state !== "unread" && !areSameRows(data, this.#rows());
   }
 
   /** A row that the page has edited stays until that row itself has a new version. */
   latest(shown: readonly ListRow[] = []): readonly ListRow[] | undefined {
     if (this.#state === "unread") return undefined;
-    const { rows } = this.#summarize();
+    const rows = this.#rows();
     if (areSameRows(shown, rows)) return shown;
+    if (UNEDITED.has(shown)) return rows;
     const isEdited = (row: ListRow): boolean => {
       const newest = this.#entries.get(row.artifact_id)?.row;
       return row !== newest && isSameRow(row, newest);
@@ -115,25 +93,24 @@ export class ListSubject implements Subject<readonly ListRow[]> {
       const pending = posts.pendingFields(artifact_id, version, isRetired ? null : confirmed);
       if (pending === undefined) continue;
       const row = rowWith(confirmed, artifact_id, pending, groups, shownRows.get(artifact_id));
-      rows[place] = this.#matches(row) ? row : undefined;
+      rows[place] = this.#belongs(row) ? row : undefined;
     }
     const all = rows.filter((row) => row !== undefined);
-    if (rows.length > data.length) all.sort(compareIds);
-    const isSame = (other: readonly ListRow[]) =>
-      other.length === all.length && all.every((row, index) => row === other[index]);
-    if (isSame(shown) && areSameRows(this.withoutPosts(shown), data)) return shown;
-    if (isSame(data)) return data;
+    if (rows.length > data.length || this.#selection.order !== undefined) all.sort(this.#compare);
+    if (areIdentical(all, shown) && areSameRows(this.withoutPosts(shown), data)) return shown;
+    if (areIdentical(all, data)) return data;
     // A row that a post takes out of the list leaves no trace in it.
     CONFIRMED.set(all, data);
     return all;
   }
 
   withoutPosts(shown: readonly ListRow[]): readonly ListRow[] {
-    let confirmed = CONFIRMED.get(shown);
+    let confirmed = UNEDITED.has(shown) ? shown : CONFIRMED.get(shown);
     if (confirmed === undefined) {
       const hasPosts = shown.some((row) => row.optimistic !== undefined);
       const confirmedRow = (row: ListRow) => (row.optimistic ? row.optimistic.confirmed : row);
-      confirmed = hasPosts ? shown.map(confirmedRow).filter((row) => this.#matches(row)) : shown;
+      const confirmedRows = () => shown.map(confirmedRow).filter((row) => this.#belongs(row));
+      confirmed = hasPosts ? confirmedRows().sort(this.#compare) : shown;
       CONFIRMED.set(shown, confirmed);
     }
     return confirmed;
@@ -143,35 +120,53 @@ export class ListSubject implements Subject<readonly ListRow[]> {
     // A change of user in between leaves the list unread.
     do await this.#read(reader, signal);
     while (this.#state === "unread");
-    return this.#summarize().rows;
+    return this.#rows();
   }
 
   noteChange(change: Change): void {
-    const entry = this.#entryToChange(change.artifact_id);
+    const entry = this.#entries.toChange(change.artifact_id);
     if (entry.newest.noteEvent(change)) this.#setRow(entry, rowOf(change));
+    // A query that is disabled, or has failed, never asks for the rows.
+    if (this.#entries.hasBacklog) this.#rows();
   }
 
   noteGap(): void {
-    for (const { newest } of this.#entries.values()) newest.noteGap();
+    for (const artifact of this.#entries.artifacts) this.#entries.toChange(artifact).newest.noteGap();
     if (this.#state === "complete") this.#state = "doubtful";
   }
 
   forget(): void {
-    this.#entries.clear();
-    this.#hasChanged = true;
+    this.#entries = new Entries(this.#compare);
+    this.#last = undefined;
     this.#state = "unread";
   }
 
   get #isFiltered(): boolean {
-    return hasConditions(this.#conditions);
+    return hasConditions(this.#selection) || this.#selection.limit !== undefined;
   }
 
-  #matches(row: ListRow | null | undefined): row is ListRow {
-    return row !== null && row !== undefined && matches(this.#conditions, this.#groups, row);
+  #belongs(row: ListRow | null | undefined): row is ListRow {
+    if (row === null || row === undefined || !matches(this.#selection, this.#groups, row)) return false;
+    return this.#last === undefined || this.#compare(row, this.#last) <= 0;
+  }
+
+  /** Events only mark their entries, so that each costs the same in a list of any length. Here they take effect. */
+  #rows(): readonly ListRow[] {
+    const { limit = Number.POSITIVE_INFINITY } = this.#selection;
+    const all = this.#entries.rows;
+    if (all.length > limit) {
+      this.#last = all[limit - 1];
+      for (const { artifact_id } of all.slice(limit)) this.#entries.toChange(artifact_id).isListed = false;
+    }
+    // A response may lack any change since its request.
+    if (this.#runningReads === 0) this.#entries.prune(this.#posts?.artifacts ?? []);
+    const { rows } = this.#entries;
+    UNEDITED.add(rows);
+    return rows;
   }
 
   #postedArtifacts(posts: Posts | undefined): string[] {
-    return [...(posts?.artifacts ?? [])].filter((artifact) => artifact.startsWith(this.#prefix));
+    return [...(posts?.artifacts ?? [])].filter((artifact) => artifact.startsWith(this.#selection.prefix));
   }
 
   /** The newest known row of an artifact that the filter leaves out. */
@@ -190,35 +185,52 @@ export class ListSubject implements Subject<readonly ListRow[]> {
   }
 
   async #read(reader: Reader, signal?: AbortSignal): Promise<void> {
-    const { value: items, groups, coverage } = await reader.list({ prefix: this.#prefix, ...this.#conditions }, signal);
-    this.#setGroups(groups);
+    this.#runningReads += 1;
+    try {
+      const missed = this.#noteList(await reader.list(this.#selection, signal));
+      const posted = new Set(this.#postedArtifacts(this.#posts));
+      const checks = missed.map(async (artifact) => {
+        const isInDoubt = this.#entries.get(artifact)?.isListed || (this.#isFiltered && posted.has(artifact));
+        if (isInDoubt) await this.#explainAbsence(reader, artifact);
+        else if (this.#isFiltered) await this.#readUnlistedVersion(reader, artifact);
+      });
+      await Promise.all(checks);
+    } finally {
+      this.#runningReads -= 1;
+    }
+  }
+
+  /** Returns the artifacts that the response lacks, although they were listed or have a pending post. */
+  #noteList({ value: items, isPart, groups, coverage }: ListRead): string[] {
+    this.#groups = groups;
+    this.#last = isPart
+      ? items
+          .flatMap((item) => rowOf(item) ?? [])
+          .sort(this.#compare)
+          .at(-1)
+      : undefined;
     const posted = new Set(this.#isFiltered ? this.#postedArtifacts(this.#posts) : []);
-    const absent = new Set([...this.#entries.keys(), ...posted]);
+    const absent = new Set([...this.#entries.artifacts, ...posted]);
     for (const item of items) {
       absent.delete(item.artifact_id);
       this.#noteResponse(item.artifact_id, item, coverage);
     }
-    const missed = [...absent].filter((artifact) => this.#entries.get(artifact)?.isListed || posted.has(artifact));
+    const missed = [...absent].filter((artifact) => this.#relist(artifact) || posted.has(artifact));
     for (const artifact of absent) this.#noteAbsence(artifact, coverage);
     if (coverage.isFollowed) this.#state = "complete";
     else if (this.#state === "unread") this.#state = "doubtful";
-    const checks = missed.map(async (artifact) => {
-      if (this.#entries.get(artifact)?.isListed || posted.has(artifact)) await this.#explainAbsence(reader, artifact);
-      else if (this.#isFiltered) await this.#readUnlistedVersion(reader, artifact);
-    });
-    await Promise.all(checks);
+    return missed;
   }
 
-  /** Events may have come before the node has told the groups. */
-  #setGroups(groups: ReadonlyMap<string, string>): void {
-    if (groups.size === 0) return;
-    this.#groups = groups;
-    for (const entry of this.#entries.values()) entry.isListed = this.#matches(entry.row);
-    this.#hasChanged = true;
+  /** Events may have come before the node has told the groups, or the last row. Returns whether it is listed now. */
+  #relist(artifact: string): boolean {
+    const entry = this.#entries.toChange(artifact);
+    entry.isListed = (entry.isListed || entry.newest.isFollowed) && this.#belongs(entry.row);
+    return entry.isListed;
   }
 
   #noteAbsence(artifact: string, coverage: Coverage): void {
-    const entry = this.#entryToChange(artifact);
+    const entry = this.#entries.toChange(artifact);
     if (entry.isListed) {
       this.#noteResponse(artifact, { committed_version: null }, coverage);
       return;
@@ -247,39 +259,18 @@ export class ListSubject implements Subject<readonly ListRow[]> {
   async #readUnlistedVersion(reader: Reader, artifact: string): Promise<void> {
     const { value, coverage } = await reader.version(artifact);
     if (this.#entries.get(artifact)?.newest.version !== null) return;
-    this.#entryToChange(artifact).newest.noteResponse(value, coverage);
+    this.#entries.toChange(artifact).newest.noteResponse(value, coverage);
   }
 
   #noteResponse(artifact: string, state: Versioned, coverage: Coverage): void {
-    const entry = this.#entryToChange(artifact);
-    if (entry.newest.noteResponse(state, coverage)) this.#setRow(entry, rowOf(state));
+    const entry = this.#entries.toChange(artifact);
+    this.#setRow(entry, entry.newest.noteResponse(state, coverage) ? rowOf(state) : entry.row);
   }
 
   /** An unchanged row stays the same object, so that a memoized component need not render it again. */
   #setRow(entry: Entry, row: ListRow | undefined): void {
     if (row === undefined || !isSameRow(row, entry.row)) entry.row = row;
-    entry.isListed = this.#matches(row);
-  }
-
-  #entryToChange(artifact: string): Entry {
-    const entry = this.#entries.get(artifact) ?? { newest: new Newest(), row: undefined, isListed: false };
-    this.#entries.set(artifact, entry);
-    this.#hasChanged = true;
-    return entry;
-  }
-
-  /** Goes through the entries only on demand, so that an event costs the same in a list of any length. */
-  #summarize(): { rows: readonly ListRow[]; isFollowed: boolean } {
-    if (!this.#hasChanged) return this.#summary;
-    this.#hasChanged = false;
-    const entries = [...this.#entries.values()];
-    const rows = entries.map(({ row, isListed }) => (isListed ? row : undefined)).filter((row) => row !== undefined);
-    rows.sort(compareIds);
-    this.#summary = {
-      rows: areSameRows(rows, this.#summary.rows) ? this.#summary.rows : rows,
-      isFollowed: entries.every(({ newest }) => newest.isFollowed),
-    };
-    return this.#summary;
+    entry.isListed = this.#belongs(entry.row);
   }
 }
 
@@ -302,49 +293,6 @@ function rowWith(
   return row;
 }
 
-export function findListRow(rows: readonly ListRow[], artifact: string): ListRow | undefined {
-  return rows[indexOf(rows).places.get(artifact) ?? rows.length];
-}
-
-function indexOf(rows: readonly ListRow[]): Index {
-  let index = INDEXES.get(rows);
-  if (index === undefined) {
-    index = { places: new Map(), groups: new Map() };
-    for (const [place, { artifact_id, status, group }] of rows.entries()) {
-      index.places.set(artifact_id, place);
-      index.groups.set(status, group);
-    }
-    INDEXES.set(rows, index);
-  }
-  return index;
-}
-
 function byId(rows: readonly ListRow[]): Map<string, ListRow> {
   return new Map(rows.map((row) => [row.artifact_id, row]));
-}
-
-function compareIds(one: ListRow, other: ListRow): number {
-  return one.artifact_id < other.artifact_id ? -1 : 1;
-}
-
-/** The fields that a list has of an event, an item or a projection; `undefined` if the artifact is not projected. */
-export function rowOf(state: Versioned & Partial<Record<keyof ListRow, unknown>>): ListRow | undefined {
-  if (state.committed_version === null) return undefined;
-  const fields = ROW_FIELDS.filter((field) => state[field] !== undefined);
-  return Object.fromEntries(fields.map((field) => [field, state[field]])) as ListRow;
-}
-
-/** `since` can move earlier under the same version. */
-function isSameRow(one: ListRow, other: ListRow | undefined): boolean {
-  if (one === other) return true;
-  return (
-    one.artifact_id === other?.artifact_id &&
-    one.committed_version === other.committed_version &&
-    one.since === other.since
-  );
-}
-
-function areSameRows(one: readonly ListRow[], other: readonly ListRow[]): boolean {
-  if (one === other) return true;
-  return one.length === other.length && one.every((row, index) => isSameRow(row, other[index]));
 }

@@ -2,6 +2,9 @@
 //
 // `post` is not told which mutation calls it. If it is the `mutationFn` itself, its argument is the mutation's variables.
 // If the page wraps it, the caller has to be inferred.
+//
+// A paused mutation's edit is submitted early, so that it is shown and stored. That happens only once nothing but the network
+// keeps TanStack Query from calling `post`: `onMutate` may still cancel it, and it may wait for others of its `scope`.
 
 import type { Accepted } from "./client.js";
 import { digest } from "./digest.js";
@@ -11,7 +14,7 @@ import { uuidV7 } from "./nodes.js";
 
 /** What is needed of a `Mutation`. */
 interface CachedMutation {
-  readonly options: { mutationFn?: unknown };
+  readonly options: { mutationFn?: unknown; onMutate?: unknown };
   readonly state: {
     status: string;
     isPaused: boolean;
@@ -21,17 +24,27 @@ interface CachedMutation {
   };
 }
 
+interface CacheEvent {
+  type: string;
+  mutation?: CachedMutation | undefined;
+  action?: { type: string };
+}
+
 /** What is needed of a `MutationCache`. */
 export interface MutationCache {
+  readonly config: { onMutate?: unknown };
   getAll(): CachedMutation[];
-  subscribe(listener: (event: { mutation?: CachedMutation | undefined }) => void): () => void;
+  canRun(mutation: CachedMutation): boolean;
+  subscribe(listener: (event: CacheEvent) => void): () => void;
 }
 
 /** A mutation that was paused at its click, and has not called `post` yet. */
 interface Paused {
   /** It has the time and the user of the click. */
   edit: EditRecord;
-  /** Present if the edit was submitted at the click. */
+  /** Whether `onMutate` can no longer cancel it. */
+  isConfirmed: boolean;
+  /** Present if the edit was submitted early. */
   outcome?: Promise<Accepted>;
   /** `resuming` lasts for one turn of the event loop, in which TanStack Query calls the `mutationFn`. */
   phase: "paused" | "resuming" | "running";
@@ -53,6 +66,7 @@ export class Mutations {
   readonly #retrying = new Set<CachedMutation>();
   readonly #usedIds = new Set<string>();
   #lastResumed: Paused | undefined;
+  #cache: MutationCache | undefined;
   #unsubscribe: (() => void) | undefined;
 
   constructor(edits: Edits, post: unknown) {
@@ -62,8 +76,9 @@ export class Mutations {
 
   start(cache: MutationCache | undefined): void {
     if (cache === undefined || this.#unsubscribe !== undefined) return;
-    this.#unsubscribe = cache.subscribe(({ mutation }) => mutation && this.#note(mutation));
-    for (const mutation of cache.getAll()) this.#note(mutation);
+    this.#cache = cache;
+    this.#unsubscribe = cache.subscribe((event) => this.#note(event));
+    for (const mutation of cache.getAll()) this.#note({ type: "updated", mutation });
   }
 
   stop(): void {
@@ -74,7 +89,11 @@ export class Mutations {
   async submit(post: LivePost): Promise<Accepted> {
     const retried = this.#retriedEdit(post);
     const paused = retried === undefined ? this.#takeResumed(post) : undefined;
-    if (paused !== undefined && paused.outcome === undefined) replacePost(paused.edit, post);
+    if (paused !== undefined && paused.outcome === undefined) {
+      const { id } = paused.edit;
+      replacePost(paused.edit, post, this.#usedIds.has(id) ? uuidV7() : id);
+      this.#usedIds.add(id);
+    }
     const edit = retried ?? paused?.edit ?? this.#furtherEdit(post) ?? this.#edits.create(post);
     try {
       return await (paused?.outcome ?? this.#edits.submit(edit));
@@ -109,7 +128,7 @@ export class Mutations {
       wrapped.find(([, { edit, phase }]) => edit.post.artifact_id === "" && phase === "resuming");
     if (found === undefined) return undefined;
     const [mutation, paused] = found;
-    this.#paused.delete(mutation);
+    this.#drop(mutation);
     this.#lastResumed = paused;
     return paused;
   }
@@ -118,23 +137,34 @@ export class Mutations {
   #furtherEdit(post: LivePost): EditRecord | undefined {
     const resumed = this.#lastResumed;
     if (resumed?.phase !== "resuming" || resumed.outcome !== undefined) return undefined;
-    const edit = { ...resumed.edit, id: uuidV7() };
-    replacePost(edit, post);
+    const edit = { ...resumed.edit };
+    replacePost(edit, post, uuidV7());
     return edit;
   }
 
-  #note(mutation: CachedMutation): void {
+  #note({ type, mutation, action }: CacheEvent): void {
+    if (mutation === undefined) return;
     const { status, isPaused, failureReason } = mutation.state;
     if (status === "pending" && failureReason instanceof Error) this.#retrying.add(mutation);
     else this.#retrying.delete(mutation);
-    if (status !== "pending") {
-      this.#paused.delete(mutation);
+    if (status !== "pending" || type === "removed") {
+      this.#drop(mutation);
+      if (type === "removed") this.#known.add(mutation);
+      else if (action !== undefined) this.#submitNextOfScopes();
       return;
     }
     if (isPaused && !this.#known.has(mutation)) this.#notePausedClick(mutation);
-    this.#known.add(mutation);
+    // A mutation that pauses before a retry has called `post` already.
+    if (isPaused || failureReason !== null) this.#known.add(mutation);
     const paused = this.#paused.get(mutation);
-    if (isPaused || paused?.phase !== "paused") return;
+    if (paused?.phase !== "paused") return;
+    if (isPaused) {
+      const hasOnMutate = (mutation.options.onMutate ?? this.#cache?.config.onMutate) !== undefined;
+      // `pause` follows `onMutate`. A mutation that is added in this state was restored, and skips it.
+      paused.isConfirmed ||= !hasOnMutate || action?.type === "pause" || type === "added";
+      this.#submitEarly(mutation, paused);
+      return;
+    }
     paused.phase = "resuming";
     setTimeout(() => {
       paused.phase = "running";
@@ -144,23 +174,54 @@ export class Mutations {
   #notePausedClick(mutation: CachedMutation): void {
     const { variables, submittedAt } = mutation.state;
     try {
+      let edit: EditRecord;
+      if (this.#isDirect(mutation)) edit = this.#edits.create(variables as LivePost, submittedAt, this.#idOf(mutation));
       // Any other function has to run before its post is known.
-      if (mutation.options.mutationFn !== this.#post || !isPost(variables)) {
-        const edit = this.#edits.create(isPost(variables) ? guessOf(variables) : { artifact_id: "" }, submittedAt);
-        this.#paused.set(mutation, { edit, phase: "paused" });
-        return;
-      }
-      // If the application persists its mutations, a later page finds the same edit.
-      const id = `${submittedAt}-${digest(variables)}`;
-      // A browser's clock may be coarse, or stand still in a test.
-      const edit = this.#edits.create(variables, submittedAt, this.#usedIds.has(id) ? undefined : id);
-      this.#usedIds.add(id);
-      const outcome = this.#edits.submit(edit);
-      outcome.catch(() => {});
-      this.#paused.set(mutation, { edit, outcome, phase: "paused" });
+      else edit = this.#edits.create(isPost(variables) ? guessOf(variables) : { artifact_id: "" }, submittedAt);
+      this.#paused.set(mutation, { edit, isConfirmed: false, phase: "paused" });
+      if (isPost(variables)) this.#edits.hold(edit);
     } catch {
       // The mutation gets the same error when it runs.
     }
+  }
+
+  /** A mutation has ended, so the next of its scope has its turn. */
+  #submitNextOfScopes(): void {
+    for (const [mutation, paused] of this.#paused) this.#submitEarly(mutation, paused);
+  }
+
+  #submitEarly(mutation: CachedMutation, paused: Paused): void {
+    const { edit, isConfirmed, outcome, phase } = paused;
+    const isDue = isConfirmed && outcome === undefined && phase === "paused";
+    if (!isDue || !this.#isDirect(mutation) || !this.#cache?.canRun(mutation)) return;
+    try {
+      // `onMutate` may have changed the variables, and TanStack Query then renews `submittedAt`.
+      const id = this.#idOf(mutation);
+      if (id !== edit.id) replacePost(edit, mutation.state.variables as LivePost, id ?? uuidV7());
+    } catch {
+      return;
+    }
+    this.#usedIds.add(edit.id);
+    this.#edits.release(edit);
+    paused.outcome = this.#edits.submit(edit);
+    paused.outcome.catch(() => {});
+  }
+
+  #isDirect({ options, state }: CachedMutation): boolean {
+    return options.mutationFn === this.#post && isPost(state.variables);
+  }
+
+  /** If the application persists its mutations, a later page finds the same edit by this id. */
+  #idOf({ state }: CachedMutation): string | undefined {
+    const id = `${state.submittedAt}-${digest(state.variables)}`;
+    // A browser's clock may be coarse, or stand still in a test.
+    return this.#usedIds.has(id) ? undefined : id;
+  }
+
+  #drop(mutation: CachedMutation): void {
+    const paused = this.#paused.get(mutation);
+    this.#paused.delete(mutation);
+    if (paused !== undefined) this.#edits.release(paused.edit);
   }
 }
 

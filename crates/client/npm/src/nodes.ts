@@ -3,8 +3,9 @@
 import type { Ack } from "./ack.js";
 import { address, type Call } from "./call.js";
 import { type Endpoint, Endpoints } from "./endpoints.js";
-import { type Failure, hungToken, refusal, unanswered } from "./failure.js";
-import { isJson, isProblem, outcomeUnknown, ProblemError } from "./problem.js";
+import { type Failure, foreign, hungToken, refusal, unanswered } from "./failure.js";
+import { isProblem, outcomeUnknown, ProblemError } from "./problem.js";
+import { type Arrived, arrive, isAlteredByRedirect, isSuccess } from "./responses.js";
 import { anyOf, atMost, BackOff, jittered, sleep } from "./waiting.js";
 
 export type TokenFunction = () => string | Promise<string>;
@@ -56,14 +57,15 @@ const NAMED = /^\/(directives|environments|packages|pull-requests|uploads|valida
 const REPEATABLE = new Set(["/projections/cursors", "/projections/transitions"]);
 
 /** An answer, and who gave it. */
-export interface Answered {
-  response: Response;
+export interface Answered extends Arrived {
   endpoint: Endpoint;
 }
 
 /** A request that is ready to be sent to any endpoint. */
 interface Prepared {
   method: string;
+  /** As the API names it, without the values of its parameters. */
+  path: string;
   where: string;
   headers: Headers;
   body: BodyInit | undefined;
@@ -106,7 +108,7 @@ export class Nodes {
     const mayRepeat = isRead || headers.has("idempotency-key") || REPEATABLE.has(path);
     const isUpload = isBytes(call.body) || body instanceof FormData;
     const timeoutMs = isUpload ? undefined : this.#patience(path, headers);
-    const request = { method, where, headers, body, timeoutMs, keepalive, signal };
+    const request = { method, path, where, headers, body, timeoutMs, keepalive, signal };
     // Each node checks the condition of a post by itself, so the next may refuse what the hung one goes on to accept.
     const isConditional = REPEATABLE.has(path) && (headers.has("if-match") || headers.has("if-none-match"));
     const maySkipHung = mayRepeat && !isUpload && !isConditional;
@@ -161,9 +163,9 @@ export class Nodes {
   /** Makes one attempt. It is given up early if the node hangs, and one of the `alternatives` is ready. */
   async #try(
     endpoint: Endpoint,
-    { method, where, headers, body, timeoutMs, keepalive, signal }: Prepared,
+    { method, path, where, headers, body, timeoutMs, keepalive, signal }: Prepared,
     alternatives: readonly Endpoint[],
-  ): Promise<{ response: Response } | Failure> {
+  ): Promise<Arrived | Failure> {
     const { token, attemptMs = ATTEMPT_MS } = this.#options;
     const credential = await atMost(attemptMs, credentialOf(token), signal);
     if (credential === undefined) return hungToken(attemptMs);
@@ -176,9 +178,9 @@ export class Nodes {
       endpoint.untilHung(alternatives, watching.signal).then(giveUp, () => {});
     }
     let timer = timeoutMs === undefined ? undefined : setTimeout(() => attempt.abort(), timeoutMs);
-    let response: Response;
+    let arrived: Arrived;
     try {
-      response = await this.#fetcher(endpoint.url + where, {
+      const response = await this.#fetcher(endpoint.url + where, {
         method,
         headers,
         ...(body !== undefined && { body }),
@@ -187,11 +189,8 @@ export class Nodes {
       });
       clearTimeout(timer);
       endpoint.noteResponse(response);
-      if (isJson(response)) {
-        timer = setTimeout(() => attempt.abort(), ARRIVAL_MS);
-        const { status, headers } = response;
-        response = new Response(await response.arrayBuffer(), { status, headers });
-      }
+      timer = setTimeout(() => attempt.abort(), ARRIVAL_MS);
+      arrived = await arrive(response);
     } catch (cause) {
       signal?.throwIfAborted();
       return unanswered(endpoint, cause);
@@ -199,14 +198,13 @@ export class Nodes {
       clearTimeout(timer);
       watching.abort();
     }
-    // A page to log in, or that of another server.
-    const isPage = response.headers.get("content-type")?.startsWith("text/html") && !where.startsWith("/docs");
-    if (isPage) return refusal(endpoint, response);
-    if (response.ok || response.status === 304) {
+    const isUnchanged = arrived.response.status === 304 && method === "GET" && headers.has("if-none-match");
+    if (isUnchanged || isSuccess(`${method} ${path}`, arrived)) {
       endpoint.noteSuccess();
-      return { response };
+      return arrived;
     }
-    return refusal(endpoint, response);
+    const isForeign = arrived.response.ok || isAlteredByRedirect(method, arrived.response);
+    return isForeign ? foreign(endpoint, arrived.response) : refusal(endpoint, arrived);
   }
 }
 

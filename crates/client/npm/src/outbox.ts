@@ -10,7 +10,8 @@ import { conditionOf, dateEdit, type EditRecord, elapsedMs, isExpired, reasonOf 
 import { isPassingProblem, ProxyRefusalError, retryAfterMsOf } from "./failure.js";
 import { ARRIVAL_MS } from "./nodes.js";
 import { isPage } from "./page.js";
-import { isFinal, isProblem, type Problem, ProblemError, UnansweredError } from "./problem.js";
+import { isFinal, isNodeProblem, isProblem, type Problem, ProblemError, UnansweredError } from "./problem.js";
+import { isReceipt, parsed } from "./responses.js";
 import type { Session } from "./user.js";
 import { atMost, BackOff, jittered, Period } from "./waiting.js";
 
@@ -43,6 +44,8 @@ interface Entry {
   readonly reject: (error: unknown) => void;
   /** Whether a node has refused the time that the client has added to the post. */
   isTimeRefused: boolean;
+  /** Whether a proxy has refused it alone, for its size or its content. It must not hold up the others then. */
+  isBlocked: boolean;
   isSending: boolean;
   retryAt: number;
   readonly pauses: BackOff;
@@ -85,15 +88,15 @@ export class Outbox {
   send(edit: EditRecord): Promise<Accepted> {
     const bytes = new TextEncoder().encode(JSON.stringify(edit.post)).length + ADDED_BYTES;
     return new Promise((resolve, reject) => {
-      const progress = { isTimeRefused: false, isSending: false, retryAt: 0, pauses: new BackOff(PAUSE_MS) };
-      this.#entries.add({ edit, bytes, resolve, reject, ...progress });
+      const progress = { isTimeRefused: false, isBlocked: false, isSending: false, retryAt: 0 };
+      this.#entries.add({ edit, bytes, resolve, reject, ...progress, pauses: new BackOff(PAUSE_MS) });
       this.#queueSending();
     });
   }
 
   /** Ends all pauses, because a node can be reached again. */
   hurry(): void {
-    for (const entry of this.#entries) entry.retryAt = 0;
+    for (const entry of this.#entries) Object.assign(entry, { retryAt: 0, isBlocked: false });
     this.#batchBytes = BODY_BYTES_MAX;
     this.#queueSending();
   }
@@ -139,15 +142,10 @@ export class Outbox {
 
   #sendWhatIsDue(): void {
     const now = performance.now();
-    const firsts = new Map<string, Entry>();
-    for (const entry of this.#entries) {
-      const artifact = entry.edit.post.artifact_id;
-      if (!firsts.has(artifact)) firsts.set(artifact, entry);
-    }
-    const waiting = [...firsts.values()].filter(({ isSending }) => !isSending);
+    const waiting = this.#nextInTurn().filter(({ isSending }) => !isSending);
     let due = waiting.filter(({ retryAt }) => retryAt <= now);
     while (due.length > 0 && this.#requests < REQUESTS_AT_ONCE) {
-      const goesAlone = due.length <= REQUESTS_AT_ONCE - this.#requests || due[0]?.edit.ifMatch !== undefined;
+      const goesAlone = due.length <= REQUESTS_AT_ONCE - this.#requests || !fitsInBatch(due[0]);
       void this.#attempt(goesAlone ? due.slice(0, 1) : takeBatch(due, this.#batchBytes));
       due = due.filter(({ isSending }) => !isSending);
     }
@@ -158,6 +156,20 @@ export class Outbox {
     this.#timer = setTimeout(() => this.#sendWhatIsDue(), nextAt - now);
   }
 
+  /** The first edit of each artifact. One that a proxy blocks lets the next pass, if their times keep them in order. */
+  #nextInTurn(): Entry[] {
+    const next: Entry[] = [];
+    const busy = new Set<string>();
+    for (const entry of this.#entries) {
+      const { post, time, ifMatch } = entry.edit;
+      if (busy.has(post.artifact_id)) continue;
+      next.push(entry);
+      const isIndependent = time !== undefined && ifMatch === undefined && !post.produced_refs?.length;
+      if (!entry.isBlocked || !isIndependent) busy.add(post.artifact_id);
+    }
+    return next;
+  }
+
   async #attempt(entries: Entry[]): Promise<void> {
     const { signal } = this.#attempts;
     this.#requests += 1;
@@ -166,8 +178,7 @@ export class Outbox {
     const ready = entries.filter((entry) => this.#isReady(entry, clockError));
     try {
       const results = await this.#request(ready, signal);
-      const error = new UnansweredError("the response to the batch has ended early");
-      for (const [index, entry] of ready.entries()) this.#conclude(entry, results[index] ?? { error });
+      for (const [entry, result] of results) this.#conclude(entry, result);
       this.#batchBytes = Math.min(2 * this.#batchBytes, BODY_BYTES_MAX);
     } catch (error) {
       if (!signal.aborted) this.#noteFailedRequest(ready, error);
@@ -204,7 +215,7 @@ export class Outbox {
     return false;
   }
 
-  async #request(entries: Entry[], signal: AbortSignal): Promise<Result[]> {
+  async #request(entries: Entry[], signal: AbortSignal): Promise<[Entry, Result][]> {
     const [first] = entries;
     if (first === undefined) return [];
     const bytes = entries.reduce((sum, entry) => sum + entry.bytes, 0);
@@ -212,13 +223,13 @@ export class Outbox {
     if (entries.length === 1) {
       const call = { ...options, body: bodyOf(first), header: conditionOf(first.edit), signal };
       const { status, data } = await this.#plimsoll.request("post", "/projections/transitions", call);
-      return [resultOf(status, data, new Headers())];
+      return [[first, resultOf(first, { status, body: data }, new Headers())]];
     }
     const body = entries.map((entry) => `${JSON.stringify(bodyOf(entry))}\n`).join("");
     const response = await this.#plimsoll.post("/projections/transitions/batch", { ...options, body, signal });
     const text = (await atMost(ARRIVAL_MS, response.text(), signal)) ?? "";
-    const lines = text.split("\n").slice(0, -1);
-    return lines.map((line) => JSON.parse(line)).map(({ status, body }) => resultOf(status, body, response.headers));
+    const lines = text.split("\n");
+    return entries.map((entry, index) => [entry, resultOf(entry, parsed(lines[index] ?? ""), response.headers)]);
   }
 
   #noteFailedRequest(entries: Entry[], error: unknown): void {
@@ -228,7 +239,7 @@ export class Outbox {
       return;
     }
     if (entries.length === 1 && error instanceof ProxyRefusalError) {
-      for (const entry of entries) this.#refuse(entry, error);
+      for (const entry of entries) this.#retryLater(Object.assign(entry, { isBlocked: true }), error);
       return;
     }
     if (entries.length > 1) this.#batchBytes /= 2;
@@ -281,11 +292,16 @@ export class Outbox {
   }
 }
 
-/** The first edits that fit, and at least one. A line of a batch cannot have a condition. */
+/** A line of a batch cannot have a condition. */
+function fitsInBatch(entry: Entry | undefined): boolean {
+  return entry?.edit.ifMatch === undefined && !entry?.isBlocked;
+}
+
+/** The first edits that fit, and at least one. */
 function takeBatch(entries: Entry[], bytesMax: number): Entry[] {
   const batch: Entry[] = [];
   let bytes = 0;
-  for (const entry of entries.filter(({ edit }) => edit.ifMatch === undefined)) {
+  for (const entry of entries.filter(fitsInBatch)) {
     bytes += entry.bytes;
     if (bytes > bytesMax && batch.length > 0) break;
     batch.push(entry);
@@ -299,9 +315,12 @@ function bodyOf({ edit, isTimeRefused }: Entry): NewTransition {
   return { ...post, ...(time && sendsTime && !post.occurred_at && { occurred_at: time }) };
 }
 
-function resultOf(status: number, body: unknown, headers: Headers): Result {
-  if (status >= 400) return { error: new ProblemError(body as Problem, headers) };
-  return { receipt: { accepted: body as Accepted, isRepeat: status === 200 } };
+/** `line` is a line of the response to a batch, or a single response in that form. */
+function resultOf({ edit }: Entry, line: unknown, headers: Headers): Result {
+  const { status, body }: { status?: unknown; body?: unknown } = Object(line);
+  if (isNodeProblem(body)) return { error: new ProblemError(body, headers) };
+  if (isReceipt(edit.post, status, body)) return { receipt: { accepted: body, isRepeat: status === 200 } };
+  return { error: new UnansweredError("the response has no receipt of a node for this edit") };
 }
 
 function refusesTime(error: unknown): boolean {

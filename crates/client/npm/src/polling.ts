@@ -1,6 +1,6 @@
 // Keeps a page moving while it has no feed: behind a proxy that buffers, or at a node that is full.
 
-import type { Kind } from "./keys.js";
+import { ARTIFACT_KINDS, type Kind, LIST_KINDS } from "./keys.js";
 import { anyOf, BackOff, jittered, Period, sleep } from "./waiting.js";
 
 /** The pause before a poll, in milliseconds. Each is shortened by up to a half, so that pages do not poll together. */
@@ -23,8 +23,8 @@ export class Polling {
     this.#running = new AbortController();
     const { signal } = this.#running;
     // Cursors are cheap, and share a request. Lists are not, so they back off even when they succeed.
-    this.#repeat(["cursor", "projection"], "after failures", signal).catch(() => {});
-    this.#repeat(["live-list"], "always", signal).catch(() => {});
+    this.#repeat(ARTIFACT_KINDS, "after failures", signal).catch(() => {});
+    this.#repeat(LIST_KINDS, "always", signal).catch(() => {});
   }
 
   stop(): void {

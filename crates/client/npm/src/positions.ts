@@ -7,7 +7,7 @@ const WAIT_S = 5;
 
 /** The reads that take a position. */
 const POSITIONED =
-  /^(GET \/(projections|(projection|projections\/\{artifact_id\})(\/cursor|\/transitions)?)|POST \/projections\/cursors)$/;
+  /^(GET \/(projections|status-groups|attribute-(names|values)|(projection|projections\/\{artifact_id\})(\/cursor|\/transitions)?)|POST \/projections\/cursors)$/;
 
 /** Whether a position is valid at every member. It is not if its node ran alone. */
 export function isPortable(position: string | undefined): position is string {

@@ -9,7 +9,7 @@ import type { Accepted } from "./client.js";
 import { latest, TIME_LENGTH } from "./clock.js";
 import type { EditRecord } from "./edit.js";
 import { combined, differences, fieldsOf, type PendingFields, type Values, without } from "./fields.js";
-import type { ListRow } from "./list.js";
+import type { ListRow } from "./rows.js";
 import type { Change } from "./subjects.js";
 import { isOlder, versionOf } from "./versions.js";
 import { sleep } from "./waiting.js";
@@ -117,6 +117,12 @@ export class Posts {
   editsAfter(edit: EditRecord): EditRecord[] {
     const edits = this.#of(edit.post.artifact_id).map((post) => post.edit);
     return edits.slice(edits.indexOf(edit) + 1);
+  }
+
+  /** Whether a later edit of the page has a status too. It may have arrived first. */
+  isStatusReplaced(edit: EditRecord): boolean {
+    const isOvertaken = (post: Post): boolean => post.edit === edit && post.fields.status === undefined;
+    return this.#of(edit.post.artifact_id).some(isOvertaken) || this.editsAfter(edit).some(({ post }) => post.status);
   }
 
   add(edit: EditRecord): void {

@@ -67,12 +67,9 @@ export function isFinal(error: unknown): boolean {
   return error instanceof ProblemError && FINAL.has(error.problem.status);
 }
 
-/** The problem of an answer; `null` where something else than a node has answered, as a proxy. */
-export async function readProblem(response: Response): Promise<Problem | null> {
-  if (!response.headers.get("content-type")?.startsWith("application/problem+json")) return null;
-  const problem: Problem = await response.json();
-  // API gateways have problem documents of their own.
-  return String(problem.type).startsWith(PREFIX) ? problem : null;
+/** Whether some JSON is a node's problem document. API gateways have such documents of their own. */
+export function isNodeProblem(json: unknown): json is Problem {
+  return String(Object(json).type).startsWith(PREFIX);
 }
 
 /** Whether an answer is JSON, which a problem is too. */

@@ -10,17 +10,19 @@ import { conditionOf, type Edit, type LivePost, newEdit } from "./edit.js";
 import { Edits } from "./edits.js";
 import { Feed } from "./feed.js";
 import type { Optimistic } from "./fields.js";
-import { type Conditions, conditionsOf, type ListFilter, warnAboutUnknownNames } from "./filter.js";
+import { conditionsOf, type ListFilter, type ListOptions, type PageOptions, warnAboutUnknownNames } from "./filter.js";
 import { type Freshness, unreported } from "./freshness.js";
 import { clientName, type Key, type KeyFilter, type Kind, newKey } from "./keys.js";
-import type { ListRow } from "./list.js";
 import { Listeners } from "./listeners.js";
 import { type MutationCache, Mutations } from "./mutations.js";
 import { Notice } from "./notice.js";
+import type { ListOrder } from "./order.js";
 import { isEdgeRuntime, isPage } from "./page.js";
+import type { ListPage } from "./paged.js";
 import { Polling } from "./polling.js";
 import { Posts } from "./posts.js";
-import { Reader } from "./reader.js";
+import { type Counts, Reader } from "./reader.js";
+import type { ListRow } from "./rows.js";
 import { EditStorage } from "./storage.js";
 import type { Change } from "./subjects.js";
 import type { CachedQuery } from "./tracked.js";
@@ -28,7 +30,7 @@ import { type Cache, newSubject, Tracker } from "./tracker.js";
 import { Session } from "./user.js";
 
 export { PostponedError } from "./outbox.js";
-export type { Edit, ListFilter, ListRow, LivePost, Optimistic };
+export type { Counts, Edit, ListFilter, ListOptions, ListOrder, ListPage, ListRow, LivePost, Optimistic, PageOptions };
 
 /** What is needed of a `QueryClient`. */
 export interface Queries {
@@ -50,11 +52,17 @@ interface QueryOptions<K extends Key, Data> {
 
 /** The options of a query for one artifact. */
 export interface LiveQuery<Data>
-  extends QueryOptions<readonly ["plimsoll", "cursor" | "projection", string, KeyFilter?], Data | null> {}
+  extends QueryOptions<readonly ["plimsoll", "cursor" | "projection" | "row", string, KeyFilter?], Data | null> {}
 
 /** The options of a query for a list. */
 export interface LiveListQuery
   extends QueryOptions<readonly ["plimsoll", "live-list", string, KeyFilter?], readonly ListRow[]> {}
+
+/** The options of a query for the first rows of a list. */
+export interface LivePageQuery extends QueryOptions<readonly ["plimsoll", "live-page", string, KeyFilter], ListPage> {}
+
+/** The options of a query for a count. */
+export interface LiveCountQuery extends QueryOptions<readonly ["plimsoll", "live-count", string, KeyFilter?], Counts> {}
 
 export interface LiveOptions {
   /** Keep the feed open while the page is hidden. It then holds one of the browser's six connections to the node. */
@@ -67,6 +75,9 @@ export interface LiveOptions {
 
 /** How long the feed stays open after its last use, in milliseconds. */
 const LINGER_MS = 5_000;
+
+/** The rows of a page without a `limit`, as in the HTTP API. */
+const PAGE_ROWS = 100;
 
 const CONNECTING = unreported("connecting");
 
@@ -137,6 +148,7 @@ export class LiveQueries {
       clock,
       posts: this.#posts,
       storage: new EditStorage([plimsoll.options.endpoints].flat(), storage),
+      readVersion: async (artifact) => (await this.#feed.reader.version(artifact)).value,
       onChange: () => this.#queueUpdate(),
       onAnswer: () => this.#polling.hurry(),
     });
@@ -152,12 +164,23 @@ export class LiveQueries {
   readonly projectionQuery = (artifact: string): LiveQuery<Optimistic<Projection>> =>
     this.#options(this.#key("projection", artifact));
 
-  /** The artifacts whose ids begin with a prefix, or that match a filter, sorted by id. */
-  readonly listQuery = (filter: string | ListFilter = ""): LiveListQuery => {
-    const given = typeof filter === "string" ? { prefix: filter } : filter;
-    warnAboutUnknownNames(given);
-    return this.#options(this.#key("live-list", given.prefix ?? "", conditionsOf(given)));
+  /** An artifact as lists have it, but without `group`; `null` if it is not projected. It needs no network if another query has it. */
+  readonly rowQuery = (artifact: string): LiveQuery<ListRow> => this.#options(this.#key("row", artifact));
+
+  /** The first artifacts whose ids begin with a prefix, or that match a filter. Its cost depends only on `limit`. */
+  readonly pageQuery = (filter: string | PageOptions = ""): LivePageQuery => {
+    const { limit = PAGE_ROWS, ...options }: PageOptions = optionsOf(filter);
+    if (!Number.isInteger(limit) || limit < 1) throw new RangeError("limit must be a whole number, and at least 1");
+    return this.#options(this.#listKey("live-page", { ...options, limit }, ["order", "limit"]));
   };
+
+  /** All artifacts whose ids begin with a prefix, or that match a filter. */
+  readonly listQuery = (filter: string | ListOptions = ""): LiveListQuery =>
+    this.#options(this.#listKey("live-list", optionsOf(filter), ["order"]));
+
+  /** How many artifacts have ids that begin with a prefix, or match a filter. */
+  readonly countQuery = (filter: string | ListFilter = ""): LiveCountQuery =>
+    this.#options(this.#listKey("live-count", optionsOf(filter), []));
 
   /**
    * Posts a transition with the time and the user of this call, and shows its status, title, URL and attributes in the queries
@@ -282,7 +305,15 @@ export class LiveQueries {
     queueMicrotask(() => this.#isStopped || this.#mutations.start(this.#queries.getMutationCache?.()));
   }
 
-  #key(kind: Kind, id: string, conditions: Conditions = {}): Key {
+  /** `others` are the options that this kind takes beside the filters. */
+  #listKey(kind: Kind, options: PageOptions, others: readonly ("order" | "limit")[]): Key {
+    warnAboutUnknownNames(options, others);
+    const given = others.filter((name) => options[name] !== undefined && options[name] !== "id");
+    const filter = { ...conditionsOf(options), ...Object.fromEntries(given.map((name) => [name, options[name]])) };
+    return this.#key(kind, options.prefix ?? "", filter);
+  }
+
+  #key(kind: Kind, id: string, conditions: KeyFilter = {}): Key {
     this.#startTracking();
     return newKey(kind, id, conditions, this.#name);
   }
@@ -380,4 +411,8 @@ export class LiveQueries {
     published.notice.publish(this.#notice.text);
     if (!published.edits.isEmpty) published.edits.publish(this.#edits.list);
   }
+}
+
+function optionsOf(filter: string | ListFilter): ListFilter {
+  return typeof filter === "string" ? { prefix: filter } : filter;
 }

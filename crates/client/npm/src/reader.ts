@@ -1,8 +1,9 @@
 // The reads of live queries. They keep up with a change feed, whichever member answers them.
 
 import { type Plimsoll, type Projection, type ProjectionSummary, pagesOf } from "./client.js";
-import { conditionsOf, type ListFilter, warnOnce } from "./filter.js";
+import { conditionsOf, type ListSelection, warnOnce } from "./filter.js";
 import { freshnessOf } from "./freshness.js";
+import type { components } from "./generated/api.js";
 import type { Coverage } from "./newest.js";
 import { isEdgeRuntime } from "./page.js";
 import { isProblem, ProblemError } from "./problem.js";
@@ -14,6 +15,9 @@ const REQUESTS_AT_ONCE = 3;
 
 /** The largest page of the list. */
 const PAGE_ROWS = 1_000;
+
+/** The most groups that a count names. */
+const GROUPS_MAX = 100;
 
 /** The statuses with which a node refuses a request for cursors because of an id in it. */
 const BAD_ID = new Set([400, 413, 422]);
@@ -29,8 +33,17 @@ export interface FeedProgress {
   readonly userChanged: AbortSignal;
 }
 
-/** A whole list. */
+/** How many artifacts match a filter. */
+export interface Counts {
+  readonly total: number;
+  /** The largest groups of statuses, largest first. If there are over 100, their counts add up to less than `total`. */
+  readonly groups: readonly { readonly group: string; readonly count: number }[];
+}
+
+/** A list, up to its limit. */
 export interface ListRead extends Read<ProjectionSummary[]> {
+  /** Whether further rows may follow. */
+  isPart: boolean;
   /** The group of each spelling in the filter. */
   groups: ReadonlyMap<string, string>;
 }
@@ -72,8 +85,12 @@ export class Reader {
     return this.#read((plimsoll, signal) => fetchSummary(plimsoll, artifact, signal));
   }
 
+  counts(filter: ListSelection, signal?: AbortSignal): Promise<Read<Counts>> {
+    return this.#read((plimsoll, signal) => fetchCounts(plimsoll, filter, signal), signal);
+  }
+
   /** A long list outlasts the connections of a feed that keeps breaking, so only another user makes it begin again. */
-  async list(filter: ListFilter, cancelled?: AbortSignal): Promise<ListRead> {
+  async list(filter: ListSelection, cancelled?: AbortSignal): Promise<ListRead> {
     for (;;) {
       const userChanged = this.#feed?.userChanged;
       try {
@@ -86,22 +103,25 @@ export class Reader {
   }
 
   /** All pages are read at the position that the feed had at first. It reports each later change, even after it has resumed. */
-  async #readPages(filter: ListFilter, signal: AbortSignal): Promise<ListRead> {
+  async #readPages(filter: ListSelection, signal: AbortSignal): Promise<ListRead> {
     const hadGap = this.#feed?.hadGap;
     const askedAt = performance.now();
     const items: ProjectionSummary[] = [];
     let position = this.#feed?.position;
     let stalenessMs = 0;
     let page: string | undefined;
+    const { limit = Number.POSITIVE_INFINITY } = filter;
     for (;;) {
       try {
-        const { value, headers } = await this.#limit.run(() => fetchPage(this.#at(position), filter, page, signal));
+        const rest = { ...filter, limit: Math.min(PAGE_ROWS, limit - items.length) };
+        const { value, headers } = await this.#limit.run(() => fetchPage(this.#at(position), rest, page, signal));
         signal.throwIfAborted();
         items.push(...value.items);
         stalenessMs = Math.max(stalenessMs, stalenessOf(headers));
         page = value.next;
-        if (page !== undefined) continue;
-        return { value: items, groups: value.groups, coverage: coverageOf(askedAt - stalenessMs, position, hadGap) };
+        if (page !== undefined && items.length < limit) continue;
+        const coverage = coverageOf(askedAt - stalenessMs, position, hadGap);
+        return { value: items, isPart: page !== undefined, groups: value.groups, coverage };
       } catch (error) {
         const isGone = isProblem(error, "position-gone") && position !== this.#feed?.position;
         if (position === undefined || !(isGone || isProblem(error, "not-yet-replicated"))) throw error;
@@ -223,22 +243,35 @@ async function fetchSummary(
 
 async function fetchPage(
   plimsoll: Plimsoll,
-  { prefix = "", ...conditions }: ListFilter,
+  { prefix, order, limit, ...conditions }: ListSelection & { limit: number },
   page: string | undefined,
   signal: AbortSignal,
 ): Promise<Fetched<{ items: ProjectionSummary[]; next: string | undefined; groups: ListRead["groups"] }>> {
   const query = {
-    limit: PAGE_ROWS,
+    limit,
+    ...(order !== undefined && { order }),
     ...conditionsOf(conditions),
     ...(prefix !== "" && { prefix }),
     ...(page !== undefined && { page }),
   };
   const { data, headers } = await plimsoll.request("get", "/projections", { query, signal });
-  for (const { detail, suggestion } of data?.warnings ?? []) {
-    warnOnce(suggestion.length === 0 ? detail : `${detail} Did you mean ${suggestion.join(", ")}?`);
-  }
+  showWarnings(data?.warnings);
   const groups = new Map(Object.entries(data?.filter_groups ?? {}));
   return { value: { items: data?.items ?? [], next: data?.next || undefined, groups }, headers };
+}
+
+async function fetchCounts(plimsoll: Plimsoll, filter: ListSelection, signal: AbortSignal): Promise<Fetched<Counts>> {
+  const query = { limit: GROUPS_MAX, ...conditionsOf(filter), ...(filter.prefix !== "" && { prefix: filter.prefix }) };
+  const { data, headers } = await plimsoll.request("get", "/status-groups", { query, signal });
+  showWarnings(data?.warnings);
+  const groups = (data?.items ?? []).map(({ group, count }) => ({ group, count }));
+  return { value: { total: data?.total ?? 0, groups }, headers };
+}
+
+function showWarnings(warnings: components["schemas"]["FilterWarning"][] = []): void {
+  for (const { detail, suggestion } of warnings) {
+    warnOnce(suggestion.length === 0 ? detail : `${detail} Did you mean ${suggestion.join(", ")}?`);
+  }
 }
 
 async function fetchVersions(

@@ -38,6 +38,17 @@ export class EditStorage {
     return key?.startsWith(KEY_PREFIX) ?? false;
   }
 
+  /** The id of the edit that another tab has dismissed, if an event of the storage is about that. */
+  static dismissedId({ key, oldValue, newValue }: StorageEvent): string | undefined {
+    const edit = EditStorage.isKey(key) && newValue === null ? parsed(oldValue)?.edit : undefined;
+    return edit?.state === "pending" ? undefined : edit?.id;
+  }
+
+  /** Whether another tab has removed an edit since the last `load`. */
+  wasRemoved({ id }: EditRecord): boolean {
+    return this.#keys.has(KEY_PREFIX + id) && this.#storage?.getItem(KEY_PREFIX + id) === null;
+  }
+
   save(edit: EditRecord): void {
     const isStored = this.#write(edit);
     if (isStored || edit.state !== "pending") this.#unstored.delete(edit.id);

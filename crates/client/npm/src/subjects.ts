@@ -1,4 +1,4 @@
-// What live queries are about: the cursor or the projection of an artifact. `list.ts` has the third kind.
+// What live queries are about: the cursor, the projection or the row of an artifact. Lists and counts have files of their own.
 
 import type { Cursor, Projection } from "./client.js";
 import { TIME_LENGTH } from "./clock.js";
@@ -7,7 +7,8 @@ import type { components } from "./generated/api.js";
 import { Newest } from "./newest.js";
 import type { Posts } from "./posts.js";
 import type { Reader } from "./reader.js";
-import { isOlder } from "./versions.js";
+import { isSameRow, type ListRow, rowOf } from "./rows.js";
+import { isOlder, type Versioned } from "./versions.js";
 
 export type Change = components["schemas"]["Change"];
 
@@ -44,11 +45,11 @@ abstract class ArtifactSubject {
     this.artifact = artifact;
   }
 
-  isCurrent(data: Cursor | Projection | null): boolean {
+  isCurrent(data: Versioned | null): boolean {
     return this.newest.isFollowed && this.isNewest(data);
   }
 
-  isSuperseded(data: Cursor | Projection | null): boolean {
+  isSuperseded(data: Versioned | null): boolean {
     return this.newest.version !== undefined && !this.isNewest(data);
   }
 
@@ -72,7 +73,7 @@ abstract class ArtifactSubject {
     this.newest = new Newest();
   }
 
-  protected isNewest(data: Cursor | Projection | null): boolean {
+  protected isNewest(data: Versioned | null): boolean {
     return (data === null ? null : data.committed_version) === this.newest.version;
   }
 
@@ -111,6 +112,51 @@ export class CursorSubject extends ArtifactSubject implements Subject<Cursor | n
     do await this.readVersion(reader);
     while (this.newest.version === undefined);
     return this.latest() ?? null;
+  }
+}
+
+export class RowSubject extends ArtifactSubject implements Subject<ListRow | null> {
+  #row: ListRow | undefined;
+
+  /** Takes the row of another query, until a node has answered. Returns the newest row. */
+  borrow(row: ListRow): ListRow | null {
+    if (this.newest.noteResponse(row, { isFollowed: false, completeAsOf: Number.NEGATIVE_INFINITY })) this.#setRow(row);
+    return this.#row ?? null;
+  }
+
+  latest(): ListRow | null | undefined {
+    return this.newest.version === undefined ? undefined : (this.#row ?? null);
+  }
+
+  withPosts(data: ListRow | null, posts: Posts, shown: ListRow | null | undefined): ListRow | null {
+    const pending = posts.pendingFields(this.artifact, data?.committed_version ?? this.newest.retiredVersion, data);
+    if (pending === undefined) return data;
+    return optimistic(data, { artifact_id: this.artifact, since: "" }, pending, shown) ?? data;
+  }
+
+  withoutPosts(shown: ListRow | null): ListRow | null {
+    return shown?.optimistic === undefined ? shown : shown.optimistic.confirmed;
+  }
+
+  override async poll(reader: Reader, signal?: AbortSignal): Promise<void> {
+    const { value, coverage } = await reader.projection(this.artifact, signal);
+    if (this.newest.noteResponse(value, coverage)) this.#setRow(value.projection ?? value);
+  }
+
+  async fetch(reader: Reader, _shown: unknown, signal?: AbortSignal): Promise<ListRow | null> {
+    do await this.poll(reader, signal);
+    while (this.newest.version === undefined);
+    return this.#row ?? null;
+  }
+
+  override noteChange(change: Change): void {
+    if (this.newest.noteEvent(change)) this.#setRow(change);
+  }
+
+  /** A projection has no group, so no row has one. */
+  #setRow(state: Versioned): void {
+    const row = rowOf({ ...state, group: undefined });
+    if (row === undefined || !isSameRow(row, this.#row)) this.#row = row;
   }
 }
 

@@ -3,9 +3,10 @@
 // The rule looks only at the present: if the data is not the newest known, it is replaced or fetched. It does not matter
 // how that came about, so cancelled fetches, `initialData` and hydration need no code of their own.
 
-import { findListRow, type ListRow } from "./list.js";
+import { allRowsOf, type ListPage } from "./paged.js";
 import type { Posts } from "./posts.js";
 import { isFinal } from "./problem.js";
+import { findListRow, type ListRow } from "./rows.js";
 import type { Subject } from "./subjects.js";
 import { BackOff } from "./waiting.js";
 
@@ -160,6 +161,11 @@ export class TrackedQuery {
     return needsFetch;
   }
 
+  /** Gives a query without data something to show. */
+  begin(data: unknown): void {
+    this.#set(this.subject.withPosts(data, this.#posts, undefined));
+  }
+
   showPosts(): void {
     this.#write(undefined);
   }
@@ -190,14 +196,18 @@ export class TrackedQuery {
     // The page may have reset the query because its user has changed.
     if (data === undefined) return;
     const next = this.subject.withPosts(newer === undefined ? this.#confirmed : newer, this.#posts, data);
-    if (next === data) return;
-    this.#written = { given: next, stored: this.query.setData(next, { manual: true }) };
+    if (next !== data) this.#set(next);
+  }
+
+  #set(data: unknown): void {
+    this.#written = { given: data, stored: this.query.setData(data, { manual: true }) };
   }
 }
 
 /** A cursor is no row: it has no status. */
 function findRow(data: unknown, artifact: string): ListRow | undefined {
   if (Array.isArray(data)) return findListRow(data, artifact);
+  if ("rows" in Object(data)) return findListRow(allRowsOf(data as ListPage), artifact);
   const row = data as ListRow | null | undefined;
   return row?.artifact_id === artifact && row.status !== undefined ? row : undefined;
 }

@@ -1,13 +1,16 @@
 // Finds the live queries in TanStack Query's cache, and reconciles each one whenever it or its subject has changed.
 
 import { latest } from "./clock.js";
+import { CountSubject } from "./counts.js";
 import { conditionsOf } from "./filter.js";
-import { isKeyOf, type Key, type Kind } from "./keys.js";
-import { type ListRow, ListSubject, rowOf } from "./list.js";
+import { ARTIFACT_KINDS, isKeyOf, isListKind, type Key, type Kind, LIST_KINDS } from "./keys.js";
+import { ListSubject } from "./list.js";
+import { PageSubject } from "./paged.js";
 import type { Posts } from "./posts.js";
 import { commonPrefix } from "./prefix.js";
 import type { Reader } from "./reader.js";
-import { type Change, CursorSubject, ProjectionSubject, type Subject } from "./subjects.js";
+import { type ListRow, rowOf } from "./rows.js";
+import { type Change, CursorSubject, ProjectionSubject, RowSubject, type Subject } from "./subjects.js";
 import { type CachedQuery, type FeedState, TrackedQuery } from "./tracked.js";
 import { isOlderState } from "./versions.js";
 
@@ -30,12 +33,26 @@ export interface Cache {
 }
 
 export function newSubject([, kind, id, filter]: Key, posts?: Posts): Subject<unknown> {
-  if (kind === "live-list") return new ListSubject(id, conditionsOf(filter), posts);
-  return kind === "cursor" ? new CursorSubject(id) : new ProjectionSubject(id);
+  const selection = { prefix: id, ...conditionsOf(filter), ...(filter?.order && { order: filter.order }) };
+  switch (kind) {
+    case "cursor":
+      return new CursorSubject(id);
+    case "projection":
+      return new ProjectionSubject(id);
+    case "row":
+      return new RowSubject(id);
+    case "live-list":
+      return new ListSubject(selection, posts);
+    case "live-page":
+      return new PageSubject({ ...selection, limit: Number(filter?.limit) }, posts);
+    case "live-count":
+      return new CountSubject(selection);
+  }
 }
 
 /** The queries with one key. There are several if one that was removed from the cache is still shown. */
 interface Group {
+  kind: Kind;
   /** The artifact, or the prefix of a list. */
   id: string;
   subject: Subject<unknown>;
@@ -55,7 +72,10 @@ export class Tracker {
   readonly #groups: Record<Kind, Map<string, Group>> = {
     cursor: new Map(),
     projection: new Map(),
+    row: new Map(),
     "live-list": new Map(),
+    "live-page": new Map(),
+    "live-count": new Map(),
   };
   readonly #observed = new Set<TrackedQuery>();
   readonly #changed = new Set<TrackedQuery>();
@@ -127,12 +147,12 @@ export class Tracker {
   }
 
   noteChange(change: Change): void {
-    for (const { subject, queries } of this.#groupsOf(change.artifact_id)) {
+    for (const { kind, subject, queries } of this.#groupsOf(change.artifact_id)) {
       subject.noteChange(change);
       for (const tracked of queries.values()) {
         tracked.noteChange();
-        // A list is too large to be read again for each change, so it keeps its pause.
-        if (!(subject instanceof ListSubject)) tracked.noteNews();
+        // A list or a count costs too much to be read again for each change, so it keeps its pause.
+        if (!isListKind(kind)) tracked.noteNews();
         this.#markChanged(tracked);
       }
     }
@@ -179,10 +199,11 @@ export class Tracker {
   }
 
   #groupsOf(artifact: string): Group[] {
-    const { cursor, projection, "live-list": lists } = this.#groups;
-    const groups = [cursor.get(artifact), projection.get(artifact)].filter((group) => group !== undefined);
-    for (const group of lists.values()) {
-      if (artifact.startsWith(group.id)) groups.push(group);
+    const groups = ARTIFACT_KINDS.flatMap((kind) => this.#groups[kind].get(artifact) ?? []);
+    for (const kind of LIST_KINDS) {
+      for (const group of this.#groups[kind].values()) {
+        if (artifact.startsWith(group.id)) groups.push(group);
+      }
     }
     return groups;
   }
@@ -231,6 +252,7 @@ export class Tracker {
     const [, kind, id] = key;
     const name = groupName(key);
     const group: Group = this.#groups[kind].get(name) ?? {
+      kind,
       id,
       subject: newSubject(key, this.#owner.posts),
       queries: new Map(),
@@ -278,6 +300,7 @@ export class Tracker {
     this.#changed.clear();
     this.#waiting.clear();
     for (const tracked of due) {
+      logFailure(() => this.#lendRow(tracked));
       const isWaiting = logFailure(() => tracked.reconcile()) ?? true;
       if (isWaiting) this.#waiting.add(tracked);
     }
@@ -285,6 +308,18 @@ export class Tracker {
     this.#isOverdue = [...this.#waiting].some((tracked) => tracked.isOverdue);
     if (this.#waiting.size > 0) this.#scheduleRound(this.#lastRoundAt + RECHECK_MS);
     this.#owner.onUpdate();
+  }
+
+  /** A row that any other query has is shown without a request, and so offline too. */
+  #lendRow(tracked: TrackedQuery): void {
+    const { subject, query } = tracked;
+    if (!(subject instanceof RowSubject) || query.state.data !== undefined) return;
+    const [, , artifact] = query.queryKey as Key;
+    const row = this.confirmedRow(artifact);
+    const others = this.#groupsOf(artifact).flatMap(({ queries }) => [...queries.values()]);
+    if (row !== undefined) tracked.begin(subject.borrow(row));
+    // The page itself has created the artifact.
+    else if (others.some((other) => other.showsPost(artifact))) tracked.begin(null);
   }
 }
 
@@ -300,5 +335,5 @@ function logFailure<Value>(update: () => Value): Value | undefined {
 
 /** Tells the groups of one kind apart. */
 function groupName([, kind, id, filter]: Key): string {
-  return kind === "live-list" ? JSON.stringify([id, filter]) : id;
+  return isListKind(kind) ? JSON.stringify([id, filter]) : id;
 }

@@ -5,8 +5,11 @@ import { digest } from "./digest.js";
 import { isFinal } from "./problem.js";
 import { atMost } from "./waiting.js";
 
-/** The claims that differ between two JWTs of one user: the standard ones, and those of Microsoft Entra. */
-const VOLATILE_CLAIMS = ["at_hash", "auth_time", "exp", "iat", "jti", "nbf", "nonce", "aio", "rh", "uti"];
+/** The claims that differ between two JWTs of one user: the standard ones, and those of Keycloak, Microsoft Entra and Amazon Cognito. */
+const VOLATILE_CLAIMS = [
+  ...["at_hash", "auth_time", "c_hash", "exp", "iat", "jti", "nbf", "nonce", "s_hash", "sid"],
+  ...["session_state", "aio", "rh", "uti", "event_id", "origin_jti"],
+];
 
 /** How long the `token` function may take to say who the user is, in milliseconds. */
 const CHECK_MS = 5_000;
@@ -138,7 +141,8 @@ export class Session {
     const unstable = differences(claimsOf(first), claims);
     if (differences(present.claims, claims).some((name) => !unstable.includes(name))) {
       if (userOf(claims) !== present.name) return this.#begin(token);
-      // Only a node knows whether the claims that have changed matter.
+      // Only a node knows whether the claims that have changed matter. This is the last chance to ask about the former ones.
+      this.learnTenant();
       await present.asking;
       const access = present.access ? await this.#accessOf(token) : undefined;
       if (present !== this.#present) return this.#watchedToken();

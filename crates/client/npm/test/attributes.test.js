@@ -88,6 +88,90 @@ test("negations, alternatives and groups follow the feed as the node filters a r
   assert.deepEqual([items[0], without_value], [{ value: "eve", count: 4 }, 4]);
 });
 
+test("a live list has the order of the node, for every order", async (t) => {
+  const long = "x".repeat(260);
+  const texts = [
+    "3.9",
+    "3.10",
+    "007",
+    "7",
+    "0",
+    "ann",
+    "Ann",
+    "anna",
+    "a b",
+    "É",
+    "İ",
+    "ΑΣ",
+    "ασ",
+    "😀",
+    "～",
+    "٣",
+    "a/1",
+  ];
+  const values = [
+    ...texts,
+    -1,
+    2,
+    10,
+    1e21,
+    true,
+    false,
+    "",
+    "a\tb",
+    [],
+    ["ann", "bob"],
+    `${long}b`,
+    `${long}a`,
+    undefined,
+  ];
+  const fields = ["id", "since", "title", "status", "attribute:v", "attribute:constructor"];
+  const orders = fields.flatMap((field) => [field, `-${field}`]);
+  const { show } = openPage(t);
+  const lists = await Promise.all(orders.map((order) => show({ prefix: "sorted/", order })));
+  for (const [index, v] of values.entries()) {
+    const status = ["in_review", "Stage 10", "In Review", "stage 9", "✅ Accepted"][index % 5];
+    const since = `2020-01-01T00:00:00.00000000${index % 4}Z`;
+    await post(`sorted/${texts[index] ?? index}`, { status, since, title: texts[index + 3], attributes: { v } });
+  }
+  const ids = (rows) => rows.map(({ artifact_id }) => artifact_id);
+  for (const [index, order] of orders.entries()) {
+    await until("all events have come", () => lists[index]().data.length === values.length);
+    const { items } = await plimsoll.get("/projections", { query: { prefix: "sorted/", order } });
+    assert.deepEqual(ids(lists[index]().data), ids(items), order);
+  }
+});
+
+test("the age of a status selects the same rows in events as in reads and counts", async (t) => {
+  const middle = "2020-01-01T09:00:00.000000002+09:00";
+  const filters = [{ since_before: middle }, { since_after: middle }].map((filter) => ({ prefix: "aged/", ...filter }));
+  const { show } = openPage(t);
+  const lists = await Promise.all(filters.map(show));
+  for (const nanos of [2, 1, 3])
+    await post(`aged/${nanos}`, { since: `2020-01-01T00:00:00.00000000${nanos}Z`, attributes: { nanos } });
+  for (const [index, id] of ["aged/1", "aged/3"].entries()) {
+    await until("its row has come", () => lists[index]().data.length > 0);
+    const { items } = await plimsoll.get("/projections", { query: filters[index] });
+    assert.deepEqual([contents(lists[index]().data), items[0].artifact_id], [contents(items), id]);
+    assert.deepEqual((await plimsoll.attributeNames(filters[index])).items, [{ name: "nanos", count: 1 }]);
+  }
+});
+
+test("a pending status is placed in the group that the node then gives it", async (t) => {
+  const statuses = ["SEV-1", "sev_2", "Stage 2", "Stage 2.7", "Rollout 10%", "Accepted 2024-03-01", "Done 1 May"];
+  statuses.push("Superseded by 9", "Duplicate of 12", "Fixed #12", "Attempt #2", "Step 1 of 3", "✅ In Review (Ann)");
+  const { live, show } = openPage(t);
+  for (const [index, status] of statuses.entries()) {
+    await post(`known/${index}`, { status });
+    const [{ group }] = (await plimsoll.get("/projections", { query: { prefix: `known/${index}` } })).items;
+    const prefix = `guessed/${index}/`;
+    const [own, others] = [await show({ prefix, group: [group] }), await show({ prefix, except_group: [group] })];
+    const posting = live.post({ artifact_id: `${prefix}a`, status });
+    assert.deepEqual([own().data.length, others().data.length], [1, 0], `${status} is in ${group}`);
+    await posting;
+  }
+});
+
 test("a page is warned once about a filter that is not understood", async (t) => {
   const warn = t.mock.method(console, "warn", () => {});
   await post("warned/a", { attributes: { owner: "ann" } });

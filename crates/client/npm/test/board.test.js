@@ -38,7 +38,7 @@ async function history(artifact) {
 async function open(profile, user, artifact) {
   const page = await profile.newPage();
   await page.goto(`${example.url}/#${artifact}`);
-  await shows(page, "[role=status]", "Not signed in");
+  await shows(page, "nav", "Sign in as");
   await click(page, user);
   await shows(page, "aside", "Status:");
   await isCurrent(page);
@@ -62,6 +62,76 @@ test("a user reads the cards of both teams, and can change only those of their o
   assert.equal((await history("teams/web/login"))[0], "approved by ann");
   await click(page, "bob");
   await page.locator("fieldset:disabled").waitFor();
+});
+
+test("a card that was never opened can be edited offline, and a deletion meanwhile is reported in all tabs", async (t) => {
+  const [kept, deleted] = ["teams/web/kept", "teams/web/deleted"];
+  for (const artifact of [kept, deleted]) await set(artifact, "draft");
+  const profile = await newProfile(t, chromium);
+  const tabs = [await profile.newPage(), await profile.newPage()];
+  for (const tab of tabs) {
+    await tab.goto(example.url);
+    await click(tab, "ann");
+    await hasCard(tab, "in_review", "Rate limits");
+    await hasCard(tab, "draft", deleted);
+    await isCurrent(tab);
+  }
+  const [, page] = tabs;
+  await profile.setOffline(true);
+  await shows(page, "[role=status]", "Not connected");
+  await page.getByRole("link", { name: "Rate limits" }).click();
+  await page.locator("fieldset:disabled").waitFor();
+  for (const artifact of [kept, deleted]) {
+    await page.getByRole("link", { name: artifact }).click();
+    await shows(page, "aside h2", artifact);
+    await click(page, "Approve");
+    await shows(page, "aside", "Status: approved (saving)");
+    await hasCard(page, "approved", artifact);
+  }
+  await shows(page, "footer", "not saved yet: 2");
+  await colleague.delete("/projection", { query: { artifact_id: deleted } });
+  await profile.setOffline(false);
+  for (const tab of tabs) await shows(tab, "[role=alert]", `${deleted} has lost: the artifact was deleted`);
+  await shows(page, "aside", `${deleted} has no status`);
+  await click(page, "Dismiss");
+  for (const tab of tabs) await isSaved(tab);
+  assert.deepEqual(await history(kept), ["approved by ann", "draft by a colleague"]);
+});
+
+test("a card moves to each column, and an empty name changes no owner", async (t) => {
+  const artifact = "teams/web/search";
+  const page = await open(await newProfile(t, chromium), "ann", artifact);
+  const before = await history(artifact);
+  for (const name of ["", "  "]) {
+    await page.getByLabel("New owner").fill(name);
+    await click(page, "Assign");
+  }
+  const moves = { Approve: "approved", "Move to review": "in_review", Reject: "rejected", "Move to draft": "draft" };
+  for (const [button, column] of Object.entries(moves)) {
+    await click(page, button);
+    await hasCard(page, column, "Search as you type eve");
+  }
+  await isSaved(page);
+  assert.equal((await history(artifact)).length, before.length + 4);
+  await click(page, "Remove owner");
+  await shows(page, "aside", /Status: draftApprove/);
+});
+
+test("a page asks only once for a sign-in, after a sign-out and after a session has ended", async (t) => {
+  const page = await open(await newProfile(t, chromium), "ann", "teams/web/login");
+  const asksOnce = async (selector) => {
+    await shows(page, selector, "Sign in");
+    const text = await page.locator("body").innerText();
+    assert.equal(text.match(/sign in/gi).length, 1, text);
+    assert.doesNotMatch(text, /out of date|Log in with a passkey|has ended/);
+  };
+  await click(page, "Sign out");
+  await asksOnce("nav");
+  await click(page, "bob");
+  await page.locator("fieldset:disabled").waitFor();
+  await page.route("**/token?*", (route) => route.fulfill({ status: 401 }));
+  await page.reload();
+  await asksOnce("[role=status]");
 });
 
 for (const [clock, skewMs] of Object.entries({ right: 0, early: -YEAR_MS, late: YEAR_MS })) {
@@ -105,11 +175,12 @@ test("an edit survives its tab, and waits for its own user", async (t) => {
   await page.close();
   await run.dev("start", "ap");
   const next = await open(profile, "eve", artifact);
+  await next.getByLabel("New owner").fill("eve");
   await click(next, "Assign");
   await isSaved(next);
   await shows(next, "aside", "Status: draft");
   await click(next, "ann");
-  await shows(next, "aside", /Status: approvedApprove/);
+  await shows(next, "aside", /Status: approvedowner: eveApprove/);
   assert.ok((await history(artifact)).includes("approved by ann"));
   assert.equal(await next.evaluate(() => localStorage.length), 0);
 });
@@ -138,8 +209,8 @@ test("renewals show nothing, and a session that has ended asks for a sign-in and
   // The node ends the feed when its token expires.
   await page.waitForResponse(/changes/);
   await page.route("**/token?*", (route) => route.fulfill({ status: 401 }));
-  await shows(page, "nav", "Sign in as");
-  assert.deepEqual(await page.evaluate(() => [...window.notices]), ["Not signed in. This page may be out of date."]);
+  await shows(page, "[role=status]", "Sign in");
+  assert.deepEqual(await page.evaluate(() => [...window.notices]), ["Sign in to see the current board."]);
   await click(page, "Approve");
   await shows(page, "footer", "not saved yet: 1");
   await page.unroute("**/token?*");

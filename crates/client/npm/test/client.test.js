@@ -4,6 +4,7 @@ import { after, before, test } from "node:test";
 
 import { isProblem, Plimsoll, ProblemError, UnansweredError } from "@plimsoll/client";
 import { devRun, Node, TOKEN, transition, until } from "./node.js";
+import { fromNode } from "./scripted.js";
 
 let node;
 let plimsoll;
@@ -163,7 +164,7 @@ test("an idempotency key is a UUID of version 7, and only a retry repeats it", a
   const keys = [];
   const fetch = async (_, { headers }) => {
     if (keys.push(headers.get("idempotency-key")) === 1) throw new TypeError("the connection was lost");
-    return Response.json({});
+    return fromNode(Response.json({}));
   };
   const client = new Plimsoll({ endpoints: node.url, fetch });
   const began = Date.now();

@@ -210,15 +210,64 @@ for (const nextUser of ["ann", "bob"]) {
   });
 }
 
-test("an edit that a deletion hides is reported", async (t) => {
+for (const change of [
+  { attributes: { owner: "ann" } },
+  { status: "approved" },
+  { status: "approved", title: "Mine" },
+]) {
+  test(`an edit of ${Object.keys(change).join(" and ")} that a deletion hides is reported as that`, async (t) => {
+    const { world, live } = await openPage(t);
+    const reasons = new Set();
+    live.subscribeEdits(() => live.edits().map(({ state, reason }) => state === "lost" && reasons.add(reason)));
+    world.setOnline(false);
+    void live.post({ artifact_id: "a", ...change });
+    await world.pass(1_000);
+    world.post("a", null);
+    world.setOnline(true);
+    await world.pass(2_000);
+    assert.deepEqual([listed(live), [...reasons]], [["a lost"], ["the artifact was deleted"]]);
+  });
+}
+
+test("a lost status is reported even if no node says what has replaced it", async (t) => {
   const { world, live } = await openPage(t);
-  world.setOnline(false);
-  void live.post({ artifact_id: "a", attributes: { owner: "ann" } });
-  await world.pass(1_000);
-  world.post("a", null);
-  world.setOnline(true);
-  await world.pass(2_000);
-  assert.equal(live.edits()[0].reason, "the artifact was deleted");
+  const respond = world.near.respond.bind(world.near);
+  const withoutCursors = (url, request) =>
+    url.pathname.endsWith("cursors") ? new Promise(() => {}) : respond(url, request);
+  t.mock.method(world.near, "respond", withoutCursors);
+  world.far.set("down");
+  await world.settle(live.post({ artifact_id: "a", status: "superseded" }));
+  assert.equal(live.edits()[0].reason, "a later change or a deletion has replaced its status");
+});
+
+test("a dismissal reaches a tab that shows the report, one that missed the event, and one that still sends the edit", async (t) => {
+  const { world, live } = await openPage(t);
+  for (const node of world.nodes) node.set("failing_reads");
+  live.post({ artifact_id: "a", status: "refused" }).catch(() => {});
+  await world.pass(30_000);
+  const tabs = [await reopen(world), await reopen(world)];
+  for (const node of world.nodes) node.set("up");
+  while (!tabs.some((tab) => listed(tab.live)[0] === "a failed")) await world.pass(10);
+  const all = [live, ...tabs.map((tab) => tab.live)];
+  assert.ok(all.some((tab) => listed(tab)[0] === "a pending"));
+  const dismiss = (tab) => {
+    const [[key, oldValue]] = world.stored;
+    tab.dismiss(tab.edits()[0].id);
+    return { key, oldValue, newValue: null };
+  };
+  world.dispatch("storage", dismiss(all.find((tab) => listed(tab)[0] === "a failed")));
+  await world.pass(30_000);
+  assert.deepEqual([all.flatMap(listed), world.stored.size], [[], 0]);
+
+  for (const isHeard of [true, false]) {
+    await world.settle(live.post({ artifact_id: "a", status: "refused" }));
+    world.dispatch("online");
+    await world.pass(1_000);
+    assert.deepEqual(all.flatMap(listed), ["a failed", "a failed", "a failed"]);
+    const event = dismiss(live);
+    world.dispatch(isHeard ? "storage" : "online", event);
+    assert.deepEqual(all.flatMap(listed), []);
+  }
 });
 
 test("an edit that repeats the shown status shows its age, and leaves it to the node to keep it", async (t) => {
@@ -400,8 +449,17 @@ test("edits get through a proxy that takes only small bodies", async (t) => {
     Promise.all(ids(50).map((artifact_id) => live.post({ artifact_id, status: "new" }))),
   );
   assert.deepEqual([error, world.received.length], [undefined, 50]);
-  await world.settle(live.post({ artifact_id: "card/0000", title: "x".repeat(1_000) }));
-  assert.deepEqual(listed(live), ["card/0000 failed"]);
+  void live.post({ artifact_id: "card/0000", status: "earlier", title: "x".repeat(1_000) });
+  await world.settle(Promise.all(ids(5).map((artifact_id) => live.post({ artifact_id, status: "approved" }))));
+  assert.deepEqual(
+    [listed(live), world.received.length],
+    [["card/0000 pending"], 55],
+    "a large edit holds up no other",
+  );
+  assert.match(live.edits()[0].reason, /413/);
+  world.near.respond.mock.restore();
+  await world.pass(11_000);
+  assert.deepEqual([live.edits(), newest(world).status, newest(world).title.length], [[], "approved", 1_000]);
 });
 
 test("200 edits in a list of 5,000 rows take less than a second of processor time", async (t) => {

@@ -7,7 +7,7 @@ import { isOlder, isPortable, isProblem, Plimsoll } from "@plimsoll/client";
 import { LiveQueries } from "@plimsoll/client/query";
 import { QueryClient, QueryObserver } from "@tanstack/query-core";
 import { until } from "./node.js";
-import { HEARTBEAT, problem } from "./scripted.js";
+import { fromNode, HEARTBEAT, problem } from "./scripted.js";
 
 const version = (second, digest = "5") =>
   `2026-04-22T18:04:0${second}.000000000+00:00/${"a".repeat(16)}/${digest.repeat(16)}`;
@@ -34,7 +34,7 @@ function client(feeds, read, options = {}) {
   const fetch = async (url, { headers, signal }) => {
     const { origin, pathname: path, searchParams } = new URL(url);
     const request = { origin, path, headers, signal, ...Object.fromEntries(searchParams) };
-    if (path !== "/projections/changes") return read(request);
+    if (path !== "/projections/changes") return fromNode(await read(request));
     const next = feeds.shift();
     const feed = typeof next === "function" ? next(request) : next;
     if (feed instanceof Feed) signal.addEventListener("abort", () => feed.stream.error(signal.reason));

@@ -8,13 +8,10 @@ import { Plimsoll } from "@plimsoll/client";
 import { LiveQueries } from "@plimsoll/client/query";
 import FakeTimers from "@sinonjs/fake-timers";
 import { focusManager, onlineManager, QueryClient, QueryObserver } from "@tanstack/query-core";
-import { problem } from "./scripted.js";
+import { fromNode, problem } from "./scripted.js";
 
 /** As at a real node with the default settings. */
 export const CUT_NOTICED_MS = 13_500;
-
-/** So that short lists have several pages. */
-const PAGE_ROWS = 3;
 
 const START = new Date("2026-04-22");
 
@@ -72,6 +69,8 @@ class ModelNode {
   /** How long a request takes at the node, unless it is a probe. */
   workMs = 0;
   clockRate = 1;
+  /** So that short lists have several pages. */
+  pageRows = 3;
   /** How old the time in a heartbeat is when it arrives. */
   heartbeatAgeMs = 0;
   /** The fields of a post that it refuses. */
@@ -119,7 +118,7 @@ class ModelNode {
     if (this.condition === "down") throw Object.assign(new TypeError("refused"), { code: "ECONNREFUSED" });
     const response = await this.#route(url, request);
     await delay(this.roundTripMs / 2, signal);
-    return response;
+    return typeof this.condition === "number" ? response : fromNode(response);
   }
 
   async #route({ pathname, searchParams }, { method, headers, body, signal }) {
@@ -185,21 +184,29 @@ class ModelNode {
       const details = { at: this, tenant, title, attributes, place, transition_id };
       this.world.post(artifact_id, superseded ? undefined : status, details);
     }
-    const committed_version = this.#factOf(tenant, artifact_id)?.version;
-    const accepted = { committed_version, ...(superseded && { superseded }), ...(undone && { undone }) };
+    const committed_version = this.#factOf(tenant, artifact_id)?.version ?? timeOf(now());
+    const version = { committed_version, updated_at: committed_version.slice(0, 35) };
+    const flags = { ...(superseded && { superseded }), ...(undone && { undone }) };
+    const accepted = { artifact_id, transition_id, ...version, ...flags };
     return Response.json(accepted, { status: isRepeat ? 200 : 201 });
   }
 
-  #read(tenant, path, { artifact_id, prefix = "", page = "", attribute, contains }, body) {
+  #read(tenant, path, { artifact_id, prefix = "", page = "", limit, order, attribute, contains }, body) {
+    const isSelected = (fact) =>
+      fact.tenant === tenant &&
+      fact.status !== null &&
+      fact.artifact_id.startsWith(prefix) &&
+      satisfies(fact, attribute);
+    if (path === "/status-groups") {
+      return Response.json({ items: [], total: [...this.#newest.values()].filter(isSelected).length, complete: true });
+    }
     if (path === "/projections") {
-      const facts = [...this.#newest.values()].filter((fact) => fact.tenant === tenant && fact.status !== null);
-      const rest = facts.filter(
-        (fact) => fact.artifact_id.startsWith(prefix) && fact.artifact_id > page && satisfies(fact, attribute),
-      );
-      const items = rest.sort((a, b) => (a.artifact_id < b.artifact_id ? -1 : 1)).slice(0, PAGE_ROWS);
+      const keyOf = (fact) => (order === "since" ? fact.version.slice(0, 35) : "") + fact.artifact_id;
+      const rest = [...this.#newest.values()].filter((fact) => isSelected(fact) && keyOf(fact) > page);
+      const items = rest.sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1)).slice(0, Math.min(limit, this.pageRows));
       return Response.json({
         items: items.map(stateOf),
-        next: rest.length > PAGE_ROWS ? items.at(-1).artifact_id : null,
+        next: rest.length > items.length ? keyOf(items.at(-1)) : null,
       });
     }
     const ids = path === "/projections/cursors" ? JSON.parse(body).artifact_ids : [artifact_id];
@@ -462,7 +469,10 @@ export class World {
 
   /** Returns whether a listener has prevented the default. */
   dispatch(name, details) {
-    return !document.defaultView.dispatchEvent(Object.assign(new Event(name, { cancelable: true }), details));
+    const event = Object.assign(new Event(name, { cancelable: true }), details);
+    Object.defineProperty(event, "returnValue", { value: "", writable: true });
+    // Some browsers look only at this, and others only at `preventDefault`.
+    return !document.defaultView.dispatchEvent(event) && Boolean(event.returnValue);
   }
 
   /** Lets time pass as in a computer that sleeps. */

@@ -70,7 +70,7 @@ test("a page in a region that is cut off says so, keeps working, and catches up 
   await dev("heal");
   await shows(page, "aside", "Status: approved");
   await hasCard(page, "approved", "Log in");
-  await shows(page, "h2", "2 of 2");
+  await shows(page, "h2", "2 in all");
   await isCurrent(page);
 });
 
@@ -91,7 +91,7 @@ test("changes to different attributes on the two sides of a partition both survi
   await shows(inAp, "aside", /in_reviewlabels.*owner: ann.*priority: 3/);
   await set({ priority: 1 });
   await shows(inEu, "aside", /owner: bob.*priority: 1/);
-  await shows(inEu, "h2", "0 of 0");
+  await shows(inEu, "h2", "0 in all");
 
   await dev("heal");
   for (const page of [inAp, inEu]) {
@@ -149,7 +149,7 @@ test("a page behind a proxy that buffers its feed still gets changes, and says t
   await shows(page, "aside", "draft");
   await post(plimsoll, "buffered", "merged");
   await shows(page, "aside", "merged");
-  await hasCard(page, "merged");
+  await hasCard(page, "other", "(merged)");
   await shows(page, "[role=status]", "Not connected");
 });
 
@@ -185,7 +185,7 @@ test("a page keeps its data while its node or its network is away", async (t) =>
   await post(plimsoll, "away", "merged");
   await profile.setOffline(false);
   await shows(page, "aside", "merged");
-  await hasCard(page, "merged");
+  await hasCard(page, "other", "(merged)");
   await isCurrent(page);
 });
 
@@ -225,18 +225,30 @@ test("pages that were left hold no connection, and catch up when the reader goes
   });
 });
 
-test("a list takes one read, and a burst of changes takes none", async (t) => {
+test("the board reads only its first cards, and has a way to the others", async (t) => {
   const ids = Array.from({ length: 10_000 }, (_, number) => `burst/${String(number).padStart(4, "0")}`);
-  await postAll(plimsoll, ids.slice(0, 200), "draft");
+  await postAll(plimsoll, ids.slice(0, 110), "draft");
+  await post(plimsoll, "burst/last", "approved");
   const page = await (await newProfile(t, chromium)).newPage();
-  const requests = [];
-  page.on("request", (request) => request.url().startsWith(node.url) && requests.push(request.url()));
+  const lists = [];
+  page.on("request", (request) => request.url().startsWith(`${node.url}/projections?`) && lists.push(request.url()));
   await page.goto(address({ prefix: "burst/" }));
-  await shows(page, "h2", "200 of 200");
+  await hasCard(page, "approved", "burst/last");
+  for (const shown of [50, 100]) await page.getByRole("button", { name: `Show more (${shown} of 110)` }).click();
+  await hasCard(page, "draft", "burst/0109");
+  assert.equal(await page.getByRole("button", { name: "Show more" }).count(), 0);
   await isCurrent(page);
-  await postAll(plimsoll, ids, "merged");
-  await shows(page, "h2", "200 of 10000");
-  assert.equal(await page.locator("[aria-label=merged] li").count(), 200);
-  // Each has a preflight too.
-  assert.ok(requests.length <= 5, `${requests}`);
+  lists.length = 0;
+  await postAll(plimsoll, ids, "rejected");
+  await shows(page, "h2", "10001 in all");
+  await shows(page, "button", "Show more (50 of 10000)");
+  assert.deepEqual([await page.locator("li").count(), lists], [51, []]);
+});
+
+test("an address with a lone percent sign opens its card", async (t) => {
+  await post(plimsoll, "100%", "draft");
+  const page = await (await newProfile(t, chromium)).newPage();
+  await page.goto(address({ prefix: "100" }, "100%"));
+  await hasCard(page, "draft", "100%");
+  await shows(page, "aside", "Status: draft");
 });

@@ -187,7 +187,8 @@ test("a post of only a title is kept, although the node calls it superseded", as
   const { world, live, list } = await openPage(t);
   for (const feed of world.near.feeds) feed.isSilent = true;
   const { committed_version } = world.post("a", "draft");
-  t.mock.method(world.near, "respond", async () => Response.json({ committed_version, superseded: true }));
+  const receiptFor = (body) => ({ ...JSON.parse(body), committed_version, updated_at: "", superseded: true });
+  t.mock.method(world.near, "respond", async (_, { body }) => Response.json(receiptFor(body)));
   await world.settle(live.post({ artifact_id: "a", title: "Log in" }));
   await world.pass(1_000);
   assert.equal(list.data()[0].title, "Log in");

@@ -40,6 +40,19 @@ function contradicts({ attributes = {} }, conditions) {
   return !satisfies({ attributes }, named);
 }
 
+/** The artifacts about which some data says something. A page that has more says nothing about those after its last row. */
+function claimedIds(kind, id, data) {
+  if (kind === "count") return [];
+  if (kind !== "list" && kind !== "page") return [id];
+  const isClaimed = (artifact) => !data.hasMore || artifact <= data.rows.at(-1)?.artifact_id;
+  return ARTIFACTS.filter((artifact) => artifact.startsWith(id) && isClaimed(artifact));
+}
+
+function rowIn(kind, data, artifact) {
+  const rows = { list: data, page: data?.rows }[kind];
+  return rows === undefined ? data : rows.find(({ artifact_id }) => artifact_id === artifact);
+}
+
 class Run {
   world = new World();
   views = [];
@@ -127,22 +140,23 @@ class Run {
   }
 
   show(optionsFor = () => ({})) {
-    const kind = pick(["cursor", "projection", "projection", "list", "list", "list"]);
-    const id = pick(kind === "list" ? ["", "a/"] : ARTIFACTS);
-    const attribute = kind === "list" ? pick([[], ...FILTERS]) : [];
+    const kind = pick(["cursor", "projection", "row", "list", "list", "page", "count"]);
+    const isList = ["list", "page", "count"].includes(kind);
+    const id = pick(isList ? ["", "a/"] : ARTIFACTS);
+    const attribute = isList ? pick([[], ...FILTERS]) : [];
     const name = [kind, id, ...attribute].join(" ");
-    const query = this.live[`${kind}Query`](kind === "list" ? { prefix: id, attribute } : id);
-    const view = this.mount({ ...query, ...optionsFor(name) });
+    const options = { prefix: id, attribute, ...(kind === "page" && { limit: 2 }) };
+    const view = this.mount({ ...this.live[`${kind}Query`](isList ? options : id), ...optionsFor(name) });
     this.views.push({ ...view, kind, id, attribute, name, untoldSince: now() });
     return name;
   }
 
   /** Since when a view has shown anything else than the truth; infinite if it shows the truth. */
   wrongSince({ kind, id, attribute, data }) {
+    if (kind === "count") return this.miscountedSince(id, attribute, data().total);
     const confirmed = (row) => (row?.optimistic ? row.optimistic.confirmed : row);
-    const ids = kind === "list" ? ARTIFACTS.filter((artifact) => artifact.startsWith(id)) : [id];
-    const times = ids.map((artifact) => {
-      const shown = kind === "list" ? data().find(({ artifact_id }) => artifact_id === artifact) : data();
+    const times = claimedIds(kind, id, data()).map((artifact) => {
+      const shown = rowIn(kind, data(), artifact);
       if (shown) assert.ok(satisfies(shown, attribute), `${artifact} does not match ${attribute}`);
       const row = confirmed(shown);
       const facts = this.world.facts.filter(
@@ -159,6 +173,16 @@ class Run {
       return Math.max(this.user.since, hiddenUntil, facts[index + 1]?.at ?? Number.POSITIVE_INFINITY);
     });
     return Math.min(...times);
+  }
+
+  /** Since when a total has differed from the true one. A node that lags may have any mix of versions. */
+  miscountedSince(prefix, attribute, total) {
+    const facts = this.world.facts.filter(
+      (fact) => fact.tenant === this.user.tenant && fact.artifact_id.startsWith(prefix),
+    );
+    const newest = new Map(facts.map((fact) => [fact.artifact_id, fact]));
+    const count = [...newest.values()].filter((fact) => fact.status !== null && satisfies(fact, attribute)).length;
+    return count === total ? Number.POSITIVE_INFINITY : Math.max(this.user.since, facts.at(-1)?.at ?? 0);
   }
 
   /** Until when a post of the page was on its way that takes an artifact out of a filtered list. */
@@ -257,9 +281,8 @@ const ACTIONS = {
       const click = run.click(post, isPaused ? mutate : live.post);
       click.wasShown = views.some(({ data }) => data() !== undefined);
       for (const { kind, id, attribute, data, name } of views.filter(({ data }) => data() !== undefined)) {
-        const row = kind === "list" ? data().find((row) => row.artifact_id === artifact_id) : data();
-        const isAffected = kind === "list" ? artifact_id.startsWith(id) : kind === "projection" && id === artifact_id;
-        if (!isAffected) continue;
+        if (kind === "cursor" || !claimedIds(kind, id, data()).includes(artifact_id)) continue;
+        const row = rowIn(kind, data(), artifact_id);
         if (contradicts(post, attribute)) assert.equal(row, undefined, `${name} loses the row at once`);
         else if (row || satisfies(post, attribute)) assert.equal(row?.status, status, `${name} shows the post at once`);
       }
@@ -290,7 +313,7 @@ const ACTIONS = {
   outage: [
     4,
     ({ world }) => {
-      const condition = pick(["down", "hung", "failing_reads", "hung_reads", "buffered_feeds", "full", 404]);
+      const condition = pick(["down", "hung", "failing_reads", "hung_reads", "buffered_feeds", "full", 404, 200, 400]);
       const nodes = pick([[world.near], world.nodes]);
       for (const node of nodes) node.set(condition);
       return `${condition} at ${nodes.length}`;

@@ -9,13 +9,19 @@ export const HEARTBEAT = {
   staleness_max_ms: 600_000,
 };
 
+/** Makes a response a node's, whatever its content is. */
+export function fromNode(response) {
+  response.headers.set("plimsoll-node", "00c0ffee00c0ffee");
+  return response;
+}
+
 /** The options for a client of it, and the values that a header had in its requests. */
 export function scripted(responses) {
   const requests = [];
   const fetch = async (url, { headers }) => {
-    if (url.endsWith("/readyz")) return Response.json({});
+    if (url.endsWith("/readyz")) return fromNode(Response.json({}));
     requests.push(new Headers(headers));
-    return responses.shift();
+    return fromNode(responses.shift());
   };
   return {
     options: { endpoints: "http://node.test", fetch },

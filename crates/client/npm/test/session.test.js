@@ -62,6 +62,22 @@ test("an edit fails if no node can say that the next token has its tenant", asyn
   assert.deepEqual([live.edits()[0].state, world.received], ["failed", []]);
 });
 
+for (const claim of ["sid", "session_state"]) {
+  test(`an edit of a page that has never reached a node survives a sign-in with another ${claim}`, async (t) => {
+    const world = World.of(t);
+    world.openTab();
+    world.setOnline(false);
+    let session = "first";
+    const { live } = world.store({ token: () => jwt("acme", { sub: "ann", [claim]: session }) });
+    const posting = live.post({ artifact_id: "a", status: "approved" });
+    await world.pass(60_000);
+    session = "second";
+    await world.pass(60_000);
+    world.setOnline(true);
+    assert.deepEqual([(await world.settle(posting)).error, newestOf(world)], [undefined, "acme ann approved"]);
+  });
+}
+
 test("a click just after the token has become empty waits for its user", async (t) => {
   let token = jwt("acme", { sub: "ann" });
   const { world, live } = await openPage(t, { client: { token: () => token } });

@@ -26,7 +26,7 @@ export async function calls(): Promise<void> {
 export async function transitions(draft: NewTransition): Promise<void> {
   const status: string | null | undefined = draft.status;
   const late: NewTransition = { ...draft, occurred_at: "2026-04-22T18:04:11Z" };
-  const callback: NewTransition = { artifact_id: "a", transition_id: "t", produced_refs: [] };
+  const callback: NewTransition = { artifact_id: "a", transition_id: "t" };
   for (const body of [draft, late, callback]) {
     const superseded: boolean | undefined = (await plimsoll.post("/projections/transitions", { body })).superseded;
     const undone: boolean | undefined = (await plimsoll.post("/projections/transitions", { body })).undone;
@@ -60,6 +60,19 @@ export function queries(client: QueryClient): string | undefined {
 export function lists(client: QueryClient): string | undefined {
   const live = new LiveQueries(plimsoll, client, { whileHidden: true });
   return new QueryObserver(client, live.listQuery("specs/")).getCurrentResult().data?.[0]?.since;
+}
+
+export async function pages(client: QueryClient): Promise<number | undefined> {
+  const live = new LiveQueries(plimsoll, client);
+  const page = await client.fetchQuery(live.pageQuery({ order: "-attribute:rank", limit: 20 }));
+  const row = await client.fetchQuery(live.rowQuery("a"));
+  // @ts-expect-error There is no such order.
+  live.listQuery({ order: "owner" });
+  // @ts-expect-error A whole list has no limit.
+  live.listQuery({ limit: 20 });
+  const { items } = await plimsoll.attributeNames({ since_after: "2026-01-01T00:00:00Z" });
+  console.log(page.rows[0]?.status, page.hasMore, row?.title, items[0]?.name);
+  return client.getQueryData(live.countQuery({ since_before: "2026-01-01T00:00:00Z" }).queryKey)?.total;
 }
 
 export async function attributes(client: QueryClient): Promise<AttributeValue | undefined> {
