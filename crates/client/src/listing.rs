@@ -1,6 +1,6 @@
 //! Listing and counting artifacts.
 
-use plimsoll_wire::http::v1::{AttributeValues, ProjectionPage, StatusGroups};
+use plimsoll_wire::http::v1::{AttributeNames, AttributeValues, ProjectionPage, StatusGroups};
 
 use crate::call::{Call, Client};
 use crate::endpoint::push_query;
@@ -24,6 +24,10 @@ pub struct ListQuery {
     /// Only those that have all these attributes, each given as its name and a value. A list matches if it contains the value, and a number
     /// or a boolean matches its JSON.
     pub attributes: Vec<(String, String)>,
+    /// Only those whose status began before this time, in RFC 3339.
+    pub since_before: Option<String>,
+    /// Only those whose status began after this time, in RFC 3339.
+    pub since_after: Option<String>,
     /// Further conditions.
     pub conditions: Vec<ListCondition>,
     /// The order.
@@ -49,11 +53,17 @@ impl ListQuery {
         self
     }
 
-    /// The path with the parameters that select artifacts. `is_wanted` chooses among the conditions.
-    fn path(&self, route: &str, is_wanted: impl Fn(&ListCondition) -> bool) -> Result<String, Error> {
+    /// The path with the parameters that select artifacts.
+    fn path(&self, route: &str) -> Result<String, Error> {
         let mut path = route.to_owned();
         let prefix = self.prefix.as_ref().filter(|prefix| !prefix.is_empty());
-        for (name, value) in [("prefix", prefix), ("text", self.text.as_ref()), ("as_of", self.as_of.as_ref())] {
+        for (name, value) in [
+            ("prefix", prefix),
+            ("text", self.text.as_ref()),
+            ("since_before", self.since_before.as_ref()),
+            ("since_after", self.since_after.as_ref()),
+            ("as_of", self.as_of.as_ref()),
+        ] {
             if let Some(value) = value {
                 push_query(&mut path, name, value);
             }
@@ -66,7 +76,7 @@ impl ListQuery {
             self.group.clone().map(ListCondition::Group),
             self.except_group.clone().map(ListCondition::ExceptGroup),
         ];
-        for condition in of_fields.iter().flatten().chain(&self.conditions).filter(|condition| is_wanted(condition)) {
+        for condition in of_fields.iter().flatten().chain(&self.conditions) {
             let (name, value) = condition.parameter()?;
             push_query(&mut path, name, &value);
         }
@@ -78,8 +88,13 @@ impl ListQuery {
             (Some(AttributeOrder::Ascending(name)), _) => Some(format!("attribute:{name}")),
             (Some(AttributeOrder::Descending(name)), _) => Some(format!("-attribute:{name}")),
             (None, ListOrder::Id) => None,
+            (None, ListOrder::IdDescending) => Some("-id".to_owned()),
             (None, ListOrder::OldestFirst) => Some("since".to_owned()),
             (None, ListOrder::NewestFirst) => Some("-since".to_owned()),
+            (None, ListOrder::Title) => Some("title".to_owned()),
+            (None, ListOrder::TitleDescending) => Some("-title".to_owned()),
+            (None, ListOrder::Status) => Some("status".to_owned()),
+            (None, ListOrder::StatusDescending) => Some("-status".to_owned()),
         }
     }
 }
@@ -125,10 +140,6 @@ impl ListCondition {
             Self::WithoutAttribute(name) => ("without_attribute", name.clone()),
         })
     }
-
-    const fn is_for_attribute(&self) -> bool {
-        matches!(self, Self::AnyAttribute(..) | Self::ExceptAttribute(..) | Self::WithoutAttribute(_))
-    }
 }
 
 /// An order by the attribute with a name. Artifacts without a value come last.
@@ -140,7 +151,7 @@ pub enum AttributeOrder {
     Descending(String),
 }
 
-/// The order of a list of artifacts.
+/// The order of a list of artifacts. Equal ones are in the order of their ids.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ListOrder {
@@ -151,6 +162,16 @@ pub enum ListOrder {
     OldestFirst,
     /// The artifact whose status has changed last first.
     NewestFirst,
+    /// By the bytes of their ids, the highest first.
+    IdDescending,
+    /// By title, in any letter case. Artifacts without a title come last.
+    Title,
+    /// By title, the highest first. Artifacts without a title come last.
+    TitleDescending,
+    /// By the group of the status, and then by its spelling.
+    Status,
+    /// The reverse order of statuses.
+    StatusDescending,
 }
 
 impl Client {
@@ -159,23 +180,21 @@ impl Client {
     /// # Errors
     /// The request was rejected, or the retries are exhausted.
     pub async fn list(&self, query: &ListQuery, page: &PageQuery) -> Result<ProjectionPage, Error> {
-        let mut path = query.path("/projections", |_| true)?;
+        let mut path = query.path("/projections")?;
         if let Some(order) = query.order_parameter() {
             push_query(&mut path, "order", &order);
         }
         page.push_to(&mut path);
-        let call = Call { answer_bytes_max: PAGE_BYTES_MAX, ..Call::get(path) };
-        self.call_json(&self.positioned(call)).await
+        self.call_json(&self.positioned(large_read(path))).await
     }
 
-    /// Counts the artifacts by the groups of their statuses. It applies the prefix, the text, the attributes and the time of the query,
-    /// and counts all statuses.
+    /// Counts the artifacts that match by the groups of their statuses.
     ///
     /// # Errors
     /// The request was rejected, or the retries are exhausted.
     pub async fn status_groups(&self, query: &ListQuery) -> Result<StatusGroups, Error> {
-        let path = query.path("/status-groups", ListCondition::is_for_attribute)?;
-        self.call_json(&Call { answer_bytes_max: PAGE_BYTES_MAX, ..Call::get(path) }).await
+        let path = query.path("/status-groups")?;
+        self.call_json(&self.positioned(large_read(path))).await
     }
 
     /// Counts the artifacts that match by the values of an attribute. It returns the 1,000 most frequent values.
@@ -183,9 +202,23 @@ impl Client {
     /// # Errors
     /// The request was rejected, or the retries are exhausted.
     pub async fn attribute_values(&self, name: &str, query: &ListQuery) -> Result<AttributeValues, Error> {
-        let mut path = query.path("/attribute-values", |_| true)?;
+        let mut path = query.path("/attribute-values")?;
         push_query(&mut path, "name", name);
         push_query(&mut path, "limit", "1000");
-        self.call_json(&Call { answer_bytes_max: PAGE_BYTES_MAX, ..Call::get(path) }).await
+        self.call_json(&self.positioned(large_read(path))).await
     }
+
+    /// Counts the artifacts that match by the names of their attributes. It returns the 1,000 most frequent names.
+    ///
+    /// # Errors
+    /// The request was rejected, or the retries are exhausted.
+    pub async fn attribute_names(&self, query: &ListQuery) -> Result<AttributeNames, Error> {
+        let mut path = query.path("/attribute-names")?;
+        push_query(&mut path, "limit", "1000");
+        self.call_json(&self.positioned(large_read(path))).await
+    }
+}
+
+fn large_read(path: String) -> Call {
+    Call { answer_bytes_max: PAGE_BYTES_MAX, ..Call::get(path) }
 }

@@ -268,7 +268,7 @@ async fn list(
     let fetch =
         async |query: &_| client.directives(query, consistency).await.map_err(Failure::request("list the directives"));
     let layout = Layout::Table(["directive", "version", "changed", "open", "merged", "title"], row);
-    print_pages(pages, fetch, |page| (page.items, page.next), layout, printer).await
+    print_pages(pages, fetch, |page| (&mut page.items, &page.next), layout, printer).await
 }
 
 fn row(directive: &DirectiveSummary) -> [String; 6] {

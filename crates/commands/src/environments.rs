@@ -139,7 +139,7 @@ pub(crate) async fn list(
         let by = doubt.as_ref().map_or_else(|| deployed_by.clone(), |doubt| format!("{deployed_by} ({doubt})"));
         [name, package, short_commit(&one.current), to_the_second(deployed_at), by]
     });
-    print_pages(pages, fetch, |page| (page.items, page.next), layout, printer).await
+    print_pages(pages, fetch, |page| (&mut page.items, &page.next), layout, printer).await
 }
 
 pub(crate) async fn show(
@@ -165,7 +165,7 @@ pub(crate) async fn history(
         page.map_err(Failure::request(format!("read the environment {name:?}")))
     };
     let layout = Layout::Table(["deployed", "package", "id", "commit", "by"], history_row);
-    print_pages(pages, fetch, |page| (page.items, page.next), layout, printer).await
+    print_pages(pages, fetch, |page| (&mut page.items, &page.next), layout, printer).await
 }
 
 pub(crate) async fn delete(client: &Client, name: &str, printer: &mut Printer) -> Result<(), Failure> {

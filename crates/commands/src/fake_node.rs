@@ -182,18 +182,18 @@ impl FakeNode {
             (Method::DELETE, "/projections/a") => (204, String::new()),
             (_, path) if path.starts_with("/cluster") => self.cluster(&head.method, path),
             (_, path) if path.starts_with("/directives") || path.starts_with("/packages") => ledger(path, is_latest),
-            (Method::GET, "/projections") => {
+            (Method::GET, "/projections?limit=1" | "/projections?limit=1000") => {
                 let items = [json!({"artifact_id": "a", "status": "s", "transition_id": "t", "committed_version": "v",
                     "updated_at": "u", "group": "g", "since": "u"})];
                 (200, json!({"items": items, "next": "p2"}).to_string())
             }
-            (Method::GET, "/projections?status=odd") => {
+            (Method::GET, "/projections?status=odd&limit=1000") => {
                 let items =
                     [json!({"artifact_id": "a", "status": "odd\nu  merged  b\u{85}\u{202e}", "transition_id": "t",
                     "committed_version": "v", "updated_at": "u", "group": "g", "since": "u"})];
                 (200, json!({"items": items, "next": null}).to_string())
             }
-            (Method::GET, "/projections?page=p2") => (200, json!({"items": [], "next": null}).to_string()),
+            (Method::GET, "/projections?limit=1000&page=p2") => (200, json!({"items": [], "next": null}).to_string()),
             _ => (404, json!(Problem::new(Kind::NotProjected, "nothing here\u{1b}[2J")).to_string()),
         };
         Ok(answer(status, text))

@@ -1,7 +1,7 @@
 //! Files of text that users name on the command line, and their answers to questions.
 
 use std::fs::{self, File};
-use std::io::{self, IsTerminal as _, Read};
+use std::io::{self, BufRead as _, BufReader, IsTerminal as _, Read};
 use std::path::Path;
 
 use anyhow::Context as _;
@@ -10,6 +10,7 @@ use plimsoll_domain::text::decode;
 
 use crate::failure::Failure;
 use crate::printer::{Format, Printer};
+use crate::streams;
 
 /// Whether a file's name stands for standard input.
 pub(crate) fn is_standard_input(file: &Path) -> bool {
@@ -31,7 +32,7 @@ pub(crate) fn open(file: &Path) -> Result<Box<dyn Read + Send>, Failure> {
 /// Opens a file, or standard input.
 pub(crate) fn open_bytes(file: &Path) -> Result<Box<dyn Read + Send>, Failure> {
     if is_standard_input(file) {
-        return Ok(Box::new(io::stdin()));
+        return Ok(Box::new(streams::stdin()));
     }
     match File::open(file) {
         Ok(opened) => Ok(Box::new(opened)),
@@ -48,6 +49,6 @@ pub(crate) fn can_ask(printer: &Printer) -> bool {
 pub(crate) fn is_confirmed(question: &str, printer: &mut Printer) -> Result<bool, Failure> {
     printer.remark(format!("{question} [y/N]"));
     let mut answer = String::new();
-    io::stdin().read_line(&mut answer).context("cannot read the answer")?;
+    BufReader::new(streams::stdin()).read_line(&mut answer).context("cannot read the answer")?;
     Ok(matches!(answer.trim().to_lowercase().as_str(), "y" | "yes"))
 }

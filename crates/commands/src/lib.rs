@@ -30,11 +30,13 @@ mod projections;
 mod repositories;
 mod runtime;
 mod serve;
+mod streams;
 mod tokens;
 mod validation;
 mod version;
 mod whereabouts;
 
+use std::io::{self, IsTerminal as _, Write as _};
 use std::process::ExitCode;
 
 use crate::exit::Exit;
@@ -57,10 +59,16 @@ pub fn run() -> ExitCode {
 
 /// Ends the program with what is wrong about the command line, or with the help that was asked for.
 fn refuse(error: &clap::Error) -> ! {
+    let is_terminal = if error.use_stderr() { io::stderr().is_terminal() } else { io::stdout().is_terminal() };
     // It repeats what was given.
-    if std::env::args_os().all(|argument| argument.to_str().is_none_or(|text| one_line(text) == text)) {
+    if !std::env::args_os().all(|argument| argument.to_str().is_none_or(|text| one_line(text) == text)) {
+        Printer::standard(Format::Text).remark(Lines::of(error.to_string().trim_end()));
+    } else if is_terminal {
         error.exit();
+    } else if error.use_stderr() {
+        let _ = write!(streams::stderr(), "{error}");
+    } else {
+        let _ = write!(streams::stdout(), "{error}").and_then(|()| streams::stdout().flush());
     }
-    Printer::standard(Format::Text).remark(Lines::of(error.to_string().trim_end()));
     std::process::exit(error.exit_code())
 }

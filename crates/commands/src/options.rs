@@ -131,13 +131,13 @@ fn seconds(text: &str) -> Result<Duration, String> {
 /// Which part of a list.
 #[derive(Debug, Args)]
 pub(crate) struct PageArguments {
-    /// The maximum number of items on a page.
+    /// Show at most this many items. The default is 100 on a terminal, and all in a pipe or a file. With --all, it is the size of a page.
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
     pub(crate) limit: Option<u32>,
-    /// The page to show, as printed at the end of the previous page.
+    /// Begin at this page, as printed at the end of the previous one.
     #[arg(long, value_name = "PAGE")]
     pub(crate) page: Option<String>,
-    /// Show all remaining pages. JSON output has one item per line.
+    /// Show all remaining items, also on a terminal. JSON output has one item per line.
     #[arg(long)]
     pub(crate) all: bool,
 }

@@ -149,7 +149,7 @@ pub(crate) async fn list(client: &Client, arguments: &PackagesArguments, printer
         client.packages(&wanted, query, (*consistency).into()).await.map_err(Failure::request("list the packages"))
     };
     let layout = Layout::Table(["package", "status", "created", "files", "name", "producer", "subject"], row);
-    print_pages(pages, fetch, |page| (page.items, page.next), layout, printer).await
+    print_pages(pages, fetch, |page| (&mut page.items, &page.next), layout, printer).await
 }
 
 const fn status(package: &Package) -> &'static str {

@@ -24,6 +24,7 @@ use serde::Serialize;
 pub(crate) use self::lines::{Lines, one_line};
 use self::lines::{plain, plain_json};
 use crate::failure::Failure;
+use crate::streams;
 
 /// How answers and errors are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -126,7 +127,7 @@ impl Notices {
 impl Printer {
     /// A printer to the process's standard streams.
     pub(crate) fn standard(format: Format) -> Self {
-        let mut printer = Self::new(format, BufWriter::new(io::stdout()), io::stderr());
+        let mut printer = Self::new(format, BufWriter::new(streams::stdout()), streams::stderr());
         printer.is_terminal = io::stdout().is_terminal();
         printer.notices.is_terminal = io::stderr().is_terminal();
         printer

@@ -2,8 +2,10 @@
 
 mod amendments;
 pub(crate) mod arguments;
+pub(crate) mod delete;
 pub(crate) mod explain;
 pub(crate) mod export;
+pub(crate) mod filters;
 pub(crate) mod history;
 pub(crate) mod import;
 pub(crate) mod list;
@@ -11,6 +13,7 @@ pub(crate) mod mirror;
 mod past;
 pub(crate) mod post;
 pub(crate) mod read;
+mod repair_access;
 mod retired;
 pub(crate) mod set;
 mod staleness;

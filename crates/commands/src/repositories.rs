@@ -12,7 +12,7 @@ use crate::printer::table::{NOTHING, to_the_second};
 pub(crate) async fn list(client: &Client, pages: &PageArguments, printer: &mut Printer) -> Result<(), Failure> {
     let fetch = async |query: &_| client.repositories(query).await.map_err(Failure::request("list the repositories"));
     let layout = Layout::Table(["repository", "state", "commits", "tags", "fetched", "error"], row);
-    print_pages(pages, fetch, |page| (page.items, page.next), layout, printer).await
+    print_pages(pages, fetch, |page| (&mut page.items, &page.next), layout, printer).await
 }
 
 fn row(Repository { name, state, error, commits, tags, fetched_at, missing_diffs }: &Repository) -> [String; 6] {

@@ -76,12 +76,108 @@ fn the_commands_of_a_team_work_within_its_prefix_and_nowhere_else() {
     let ids =
         |run: Run| Vec::from_iter(run.lines().iter().map(|line| line["artifact_id"].as_str().unwrap().to_owned()));
     assert_eq!(ids(team("list --all")), ["web/a", "web/c", "web/login", "web/search"]);
+    for command in
+        ["list", "list --count", "list --count-by owner", "artifacts log", "artifacts log --follow", "artifacts watch"]
+    {
+        let refused = team(&format!("{command} --prefix api/"));
+        assert_eq!((refused.answers.as_str(), &refused.problem()["status"]), ("", &403.into()), "{command}");
+    }
     assert_eq!(ids(team("artifacts log")), ["web/login", "web/a", "web/c", "web/search", "web/search"]);
     let file = folder.path().join("mirror.db");
     assert_eq!(team(&format!("artifacts mirror --sqlite {} --once", text(&file))).code, 0);
     let mirrored = String::from_utf8_lossy(&fs::read(file).unwrap()).into_owned();
     assert!(mirrored.contains("web/search") && !mirrored.contains("secret"));
     assert_eq!(status_of(&node, &token, "/client?system=none"), 404, "it may ask for the program");
+}
+
+#[test]
+fn a_team_deletes_and_repairs_its_own_part_and_sees_no_other_in_the_reports() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("plimsoll.toml");
+    let settings = format!(
+        "[[tokens]]\ntenant = 'acme'\nsecret = '{TOKEN}'\n\
+         [[tokens]]\ntenant = 'acme'\nsecret = 'team'\nname = 'web'\nwrite_prefixes = ['shared/web/', 'web/']\n\
+         scopes = ['projections:read', 'projections:write', 'projections:repair']\n"
+    );
+    fs::write(&file, settings).unwrap();
+    let start = Start::on(&folder.path().join("data")).without_tokens().arguments(&["--config", text(&file)]);
+    let node = start.start().unwrap();
+    for artifact in ["api/a", "api/gone", "shared/api/a", "shared/web/a", "web/a"] {
+        assert_eq!(node.post(&transition(artifact, artifact, "done", &[])).status, 201);
+    }
+    assert_eq!(run(&node.url, &["artifacts", "delete", "api/gone"]).code, 0);
+    let team = |line: &str| {
+        let done = run_as("team", &node.url, line);
+        assert!(done.code == 0 && !format!("{done:?}").contains("api/"), "{line}: {done:?}");
+        done
+    };
+    team("set web/tpyo draft");
+    team("artifacts delete web/tpyo");
+    team("artifacts undelete web/tpyo");
+    assert_eq!(team("artifacts undo --since 1h --yes").json()["changed"], 3);
+    assert_eq!(team("artifacts redo --transition web/a --yes").json()["changed"], 1);
+    assert_eq!(team("artifacts redo --prefix shared/ --yes").json()["changed"], 1);
+    assert_eq!(team("artifacts delete --group done --yes").json()["deleted"], 2);
+    assert_eq!(team("artifacts undelete --since 1h").lines().len(), 2);
+    for line in ["delete api/a", "delete --prefix api/ --yes", "undelete api/gone", "undo --prefix api/ --yes"] {
+        let refused = run_as("team", &node.url, &format!("artifacts {line}"));
+        assert!(refused.code == 2 && refused.remarks.contains(r#"\"shared/web/\" or"#), "{line}: {refused:?}");
+    }
+    assert_eq!(run(&node.url, &["list", "--all"]).lines().len(), 4);
+}
+
+/// Without `PLIMSOLL_TEST_OLD_BINARY`, it checks that the scope works at another member and after restarts.
+#[test]
+fn the_previous_release_grants_nothing_for_the_scope_to_repair() {
+    const ALLOWED: [u16; 3] = [404, 200, 200];
+    let (old, at_old) = old_binary().map_or((binary().to_owned(), ALLOWED), |old| (old, [403; 3]));
+    let folder = tempfile::tempdir().unwrap();
+    let peers = [free_address(), free_address()];
+    let member = |program: &Path, index: usize| {
+        let arguments = ["--only", "projections", "--peer-listen", &peers[index], "--seed", &peers.join(",")];
+        start(program, &folder.path().join(index.to_string()), &arguments)
+    };
+    let (first, second) = std::thread::scope(|scope| {
+        let first = scope.spawn(|| member(&old, 0));
+        let second = member(&old, 1);
+        (first.join().unwrap(), second)
+    });
+    until("they have met", || first.get("/cluster").json()["members"][0]["connected"] == true);
+    assert!(first.stop().success());
+    let first = member(binary(), 0);
+    until("it is ready", || first.get("/readyz").status == 200);
+    let tokens = ["all", "web --write-prefix web/"].map(|name| {
+        let line = format!("tokens create {name} --tenant acme --scope projections:repair");
+        run_as(OPERATOR, &first.url, &line).json()["secret"].as_str().unwrap().to_owned()
+    });
+    let statuses = |node: &Node, token: &str| {
+        until("it knows the token", || status_of(node, token, "/whoami") == 200);
+        let headers = [("authorization", &*format!("Bearer {token}")), ("content-type", "application/json")];
+        let repairs = ["DELETE /projections/web%2Fa", "POST /writes/undo", "POST /writes/redo"];
+        let others =
+            ["POST /writes/erase", "POST /projections/transitions", "GET /projections", "GET /cluster", "GET /tokens"];
+        let send = |request: &str| {
+            let (method, path) = request.split_once(' ').unwrap();
+            node.send(method, path, &headers, br#"{"selection": {"prefix": "web/"}}"#).status
+        };
+        assert_eq!(others.map(send), [403; 5]);
+        repairs.map(send)
+    };
+    let check = |node: &Node, expected| tokens.iter().for_each(|token| assert_eq!(statuses(node, token), expected));
+    check(&first, ALLOWED);
+    check(&second, at_old);
+    assert!(first.stop().success());
+    let first = member(&old, 0);
+    until("it is ready", || first.get("/readyz").status == 200);
+    check(&first, at_old);
+    assert!(second.stop().success());
+    let second = member(binary(), 1);
+    until("it is ready", || second.get("/readyz").status == 200);
+    check(&second, ALLOWED);
+
+    let in_settings = Start::of_program(&old, &folder.path().join("alone"));
+    let started = in_settings.variable("PLIMSOLL_TOKENS", &format!("acme:{TOKEN}:projections:repair")).start();
+    assert_eq!(started.is_ok(), at_old == ALLOWED);
 }
 
 /// etcd's users took `*` for a wildcard (etcd-io/etcd#5896), and a prefix without its slash for a folder (api7/aisix#452).
@@ -155,9 +251,7 @@ fn a_signed_in_user_of_dev_run_writes_only_for_their_teams() {
     let set = |token: &str, artifact: &str| run_as(token, &dev.urls[2], &format!("set {artifact} draft")).code == 0;
     assert_eq!([set(&ann, "teams/web/a"), set(&ann, "teams/ops/a"), set(&guest, "teams/web/b")], [true, false, false]);
     assert_eq!(run_as(&guest, &dev.urls[2], "artifacts log").json()["author"], "ann");
-    assert!(
-        run_as(&guest, &dev.urls[2], "set teams/web/b draft").remarks.contains("the claim in its prefix is missing")
-    );
+    assert!(run_as(&guest, &dev.urls[2], "set teams/web/b draft").remarks.contains("the claim groups is missing"));
     let brief = token("token ann --expires 1s");
     until("it has expired", || run_as(&brief, &dev.urls[0], "list").remarks.contains("expired"));
 }

@@ -133,10 +133,13 @@ Examples:
     History(HistoryArguments),
     /// List artifacts with their statuses and titles
     ///
-    /// The columns are the status, the time it was set, the id and the title. The header is printed only on a terminal.
+    /// The columns are the status, the time it was set, the id and the title. A terminal gets a header and the first 100 rows. A pipe or a
+    /// file gets all rows, without a header.
     #[command(after_help = "\
 Examples:
   $ plimsoll list --group 'in review' --sort since
+  $ plimsoll list --status running --older-than 2h
+  $ plimsoll list --group draft,review --attribute 'owner!=ann'
   $ plimsoll list --search queue
   $ plimsoll list --attribute owner=ann --show priority,labels
   $ plimsoll list --prefix docs/decisions/ --count

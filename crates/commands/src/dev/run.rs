@@ -10,6 +10,7 @@ mod distance;
 mod environment;
 mod issuer;
 mod node_setup;
+mod refusals;
 mod settling;
 
 use std::ffi::OsString;
@@ -54,7 +55,11 @@ pub(super) struct RunArguments {
 
 /// Returns the exit code of the command, once everything is cleaned up.
 pub(super) async fn run(arguments: &RunArguments, printer: &mut Printer) -> Result<i32, Failure> {
-    tracing_subscriber::fmt().with_env_filter(EnvFilter::new(LOG)).with_writer(io::stderr).with_ansi(false).init();
+    tracing_subscriber::fmt()
+        .with_env_filter(EnvFilter::new(LOG))
+        .with_writer(crate::streams::stderr)
+        .with_ansi(false)
+        .init();
     let mut interrupts = Interrupts::listen().context("cannot handle signals")?;
     let control = Control::open().await?;
     let folder = tempfile::Builder::new().prefix("plimsoll-dev-").permissions(Permissions::from_mode(0o700)).tempdir();

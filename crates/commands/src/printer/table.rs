@@ -10,28 +10,36 @@ const LAST_CELL_WIDTH_MAX: usize = 80;
 
 /// Rows as lines of text, with each column as wide as its widest cell. A cell stays in its line, whatever it holds.
 pub(crate) fn table<const COLUMNS: usize>(rows: impl IntoIterator<Item = [String; COLUMNS]>) -> String {
-    table_of(rows.into_iter().map(Vec::from).collect())
+    Columns::default().lines(rows.into_iter().map(Vec::from).collect()).join("\n")
 }
 
-/// Like [`table`], for columns that the user chooses.
-pub(super) fn table_of(mut rows: Vec<Vec<String>>) -> String {
-    for cell in rows.iter_mut().flatten() {
-        *cell = one_line(cell);
-    }
-    let mut widths = vec![0; rows.iter().map(Vec::len).max().unwrap_or_default()];
-    for row in &rows {
-        let last = row.iter().rposition(|cell| !cell.is_empty());
-        for (column, width) in row.iter().map(|cell| cell.chars().count()).enumerate() {
-            if Some(column) != last || width <= LAST_CELL_WIDTH_MAX {
-                widths[column] = widths[column].max(width);
+/// The widths of the columns of a table that is printed in parts. A later part can only widen them.
+#[derive(Default)]
+pub(super) struct Columns {
+    widths: Vec<usize>,
+}
+
+impl Columns {
+    /// The lines of the next part.
+    pub(super) fn lines(&mut self, mut rows: Vec<Vec<String>>) -> Vec<String> {
+        for cell in rows.iter_mut().flatten() {
+            *cell = one_line(cell);
+        }
+        for row in &rows {
+            self.widths.resize(self.widths.len().max(row.len()), 0);
+            let last = row.iter().rposition(|cell| !cell.is_empty());
+            for (column, width) in row.iter().map(|cell| cell.chars().count()).enumerate() {
+                if Some(column) != last || width <= LAST_CELL_WIDTH_MAX {
+                    self.widths[column] = self.widths[column].max(width);
+                }
             }
         }
+        let line = |row: &Vec<String>| {
+            let cells = row.iter().zip(&self.widths).map(|(cell, &width)| format!("{cell:<width$}"));
+            Vec::from_iter(cells).join("  ").trim_end().to_owned()
+        };
+        rows.iter().map(line).collect()
     }
-    let line = |row: &Vec<String>| {
-        let cells: Vec<String> = row.iter().zip(&widths).map(|(cell, &width)| format!("{cell:<width$}")).collect();
-        cells.join("  ").trim_end().to_owned()
-    };
-    rows.iter().map(line).collect::<Vec<_>>().join("\n")
 }
 
 /// A text that ends with `…` if it is too long.

@@ -18,7 +18,7 @@ use super::retired::{self, PAGE_ITEMS, when_and_who};
 use super::staleness;
 use crate::failure::Failure;
 use crate::options::PageArguments;
-use crate::printer::pagination::{Layout, name_next_page, print_pages};
+use crate::printer::pagination::{Layout, name_next_page, print_pages, wanted_items};
 use crate::printer::table::{shortened, to_the_second};
 use crate::printer::{Format, Printer, one_line};
 
@@ -63,7 +63,9 @@ async fn print_history(client: &Client, arguments: &HistoryArguments, printer: &
     };
     match printer.format() {
         Format::Text => print_changes(pages, fetch, printer).await,
-        Format::Json => print_pages(pages, fetch, |page| (page.items, page.next), Layout::Rows(|_| []), printer).await,
+        Format::Json => {
+            print_pages(pages, fetch, |page| (&mut page.items, &page.next), Layout::Rows(|_| []), printer).await
+        }
     }
 }
 
@@ -73,13 +75,15 @@ async fn print_changes(
     fetch: impl AsyncFn(&PageQuery) -> Result<HistoryPage, Failure>,
     printer: &mut Printer,
 ) -> Result<(), Failure> {
-    let mut query = PageQuery { limit: pages.limit, page: pages.page.clone() };
+    let wants_all = wanted_items(pages, printer).is_none();
+    let limit = pages.limit.or_else(|| wants_all.then_some(PAGE_ITEMS)).map(|limit| limit.min(PAGE_ITEMS));
+    let mut query = PageQuery { limit, page: pages.page.clone() };
     let mut entries = Vec::new();
     loop {
         let page = fetch(&query).await?;
         entries.extend(page.items);
         query.page = page.next;
-        if pages.all && query.page.is_some() {
+        if wants_all && query.page.is_some() {
             continue;
         }
         let mut older = Vec::new();
@@ -104,7 +108,7 @@ async fn print_changes(
         let shown = BTreeSet::from_iter(lines(&older, &[]).into_iter().map(|(id, _)| id));
         let repeats = older.iter().take_while(|entry| !shown.contains(entry.transition_id.as_str())).count();
         let wanted = pages.limit.map_or(USUAL_PAGE_ITEMS, |_| missing);
-        query.limit = u32::try_from(repeats).ok().map(|repeats| PAGE_ITEMS.min(repeats + wanted));
+        query.limit = u32::try_from(repeats).ok().map(|repeats| PAGE_ITEMS.min(repeats.saturating_add(wanted)));
     }
 }
 
@@ -174,6 +178,11 @@ fn ref_names(verb: &str, refs: &[ChangedRef<'_>]) -> Option<String> {
 
 fn ref_name(changed: &ChangedRef<'_>) -> String {
     let Some(url) = changed.url else { return format!("{} (pending)", changed.repository) };
+    pull_request_name(url)
+}
+
+/// `acme/web#4`, or the URL itself if it is not that of a pull request.
+pub(super) fn pull_request_name(url: &str) -> String {
     let name = PullRequestUrl::parse(url).ok().and_then(|url| PullRequestName::of(&url));
     name.map_or_else(|| url.to_owned(), |name| name.to_string())
 }

@@ -1,19 +1,21 @@
 //! `plimsoll list`.
 
 mod arguments;
-mod filter_warnings;
+mod one_pass;
 
 use std::cell::RefCell;
 
-use plimsoll_client::wire::http::v1::{FilterWarning, ProjectionPage, ProjectionSummary, StatusGroup, UnknownPast};
-use plimsoll_client::{Client, ListOrder, PageQuery};
-use plimsoll_domain::projection::{AttributeName, status_group};
+use plimsoll_client::wire::http::v1::{AttributeValues, ProjectionPage, ProjectionSummary, StatusGroup, UnknownPast};
+use plimsoll_client::{Client, ListCondition, ListQuery, PageQuery};
+use plimsoll_domain::projection::{AttributeName, ListOrder, status_group};
 
 pub(crate) use self::arguments::ListArguments;
+use self::one_pass::{ValueTally, sorted};
+use super::filters::print_warnings;
 use super::read::value_text;
 use super::{past, staleness};
 use crate::failure::Failure;
-use crate::printer::pagination::{all_items, print_pages_with_columns};
+use crate::printer::pagination::{PAGE_ITEMS_MAX, all_items, print_pages_with_columns, wanted_items};
 use crate::printer::table::{NOTHING, shortened, table, to_the_second};
 use crate::printer::{Format, Lines, Printer, counted, shell_word};
 
@@ -21,6 +23,7 @@ use crate::printer::{Format, Lines, Printer, counted, shell_word};
 const VALUE_COLUMNS_MAX: usize = 40;
 
 pub(crate) async fn list(client: &Client, arguments: &ListArguments, printer: &mut Printer) -> Result<(), Failure> {
+    let client = &arguments.position.as_ref().map_or_else(|| client.clone(), |position| client.at_least(position));
     if arguments.count {
         return count(client, arguments, printer).await;
     }
@@ -31,45 +34,47 @@ pub(crate) async fn list(client: &Client, arguments: &ListArguments, printer: &m
 }
 
 async fn print_list(client: &Client, arguments: &ListArguments, printer: &mut Printer) -> Result<(), Failure> {
-    let mut query = arguments.query();
     // The node would work out the whole past again for each page of a sorted list.
     let sorts_here = arguments.as_of.is_some()
-        && arguments.pages.all
-        && arguments.pages.page.is_none()
-        && query.order != ListOrder::Id;
-    let order = if sorts_here { std::mem::replace(&mut query.order, ListOrder::Id) } else { ListOrder::Id };
-    let reader = arguments.position.as_ref().map_or_else(|| client.clone(), |position| client.at_least(position));
+        && arguments.sort != ListOrder::BY_ID
+        && wanted_items(&arguments.pages, printer).is_none()
+        && arguments.pages.page.is_none();
+    let (query, unsorted_query) = (arguments.sorted_query(), arguments.query());
     let unknown = RefCell::new(UnknownPast::default());
     let warnings = RefCell::new(Vec::new());
-    let fetch_page = async |page: &_| {
-        let mut page = reader.list(&query, page).await.map_err(Failure::request("list the artifacts"))?;
-        filter_warnings::refuse_mistakes(&page.warnings, arguments)?;
+    let fetch_page = async |query: &ListQuery, page: &PageQuery| {
+        let mut page = client.list(query, page).await.map_err(Failure::request("list the artifacts"))?;
+        arguments.filters.fields.refuse_mistakes(&page.warnings)?;
         past::add_unknown(&mut unknown.borrow_mut(), page.unknown.as_ref());
         warnings.borrow_mut().append(&mut page.warnings);
+        // JSON joins the pages, and takes this field from the last one.
+        page.unknown = Some(unknown.borrow().clone()).filter(|unknown| unknown.count > 0);
         Ok::<_, Failure>(page)
     };
     let fetch = async |page: &PageQuery| {
-        if !sorts_here {
-            return fetch_page(page).await;
+        let first = fetch_page(&query, page).await?;
+        if !sorts_here || first.next.is_none() {
+            return Ok(first);
         }
-        let mut items =
-            all_items(page.limit, async |page| fetch_page(page).await.map(|page| (page.items, page.next))).await?;
-        match order {
-            ListOrder::NewestFirst => items.sort_by(|one, other| other.since.cmp(&one.since)),
-            _ => items.sort_by(|one, other| one.since.cmp(&other.since)),
-        }
-        Ok(ProjectionPage { items, ..ProjectionPage::default() })
+        // The pass over all artifacts reports the same again.
+        let first_warnings = warnings.take();
+        unknown.take();
+        let next_page = async |page: &_| fetch_page(&unsorted_query, page).await.map(|page| (page.items, page.next));
+        let items = sorted(all_items(Some(PAGE_ITEMS_MAX), next_page).await?, &arguments.sort);
+        warnings.replace(first_warnings);
+        Ok(ProjectionPage { items, next: None, ..first })
     };
     // In a pipe, each line is an artifact.
     let header = printer.is_terminal().then(|| header(&arguments.show));
     let columns_max = if printer.is_terminal() { VALUE_COLUMNS_MAX } else { usize::MAX };
     let cells = |summary: &ProjectionSummary| row(summary, &arguments.show, columns_max);
-    print_pages_with_columns(&arguments.pages, fetch, |page| (page.items, page.next), header, cells, printer).await?;
+    print_pages_with_columns(&arguments.pages, fetch, |page| (&mut page.items, &page.next), header, cells, printer)
+        .await?;
     past::check_known(&unknown.take(), arguments.allow_incomplete, printer)?;
-    filter_warnings::print(&warnings.take(), printer)?;
-    if let ([status], Format::Text) = (arguments.status.as_slice(), printer.format()) {
+    print_warnings(&warnings.take(), printer)?;
+    if let ([status], Format::Text) = (arguments.filters.fields.status.as_slice(), printer.format()) {
         printer.flush()?;
-        name_other_spellings(client, arguments, status, printer).await;
+        name_other_spellings(client, arguments, status.as_str(), printer).await;
     }
     Ok(())
 }
@@ -92,11 +97,13 @@ fn row(summary: &ProjectionSummary, shown: &[AttributeName], columns_max: usize)
 
 /// A failure is ignored, because the list is right without this remark.
 async fn name_other_spellings(client: &Client, arguments: &ListArguments, status: &str, printer: &mut Printer) {
-    let Ok(groups) = client.status_groups(&arguments.query()).await else {
+    let group = status_group(status);
+    let mut query = arguments.query();
+    query.conditions.retain(|condition| !matches!(condition, ListCondition::Status(_) | ListCondition::Group(_)));
+    let Ok(groups) = client.status_groups(&query.with_condition(ListCondition::Group(group.clone()))).await else {
         return;
     };
-    let group = status_group(status);
-    let spellings = groups.items.into_iter().filter(|item| item.group == group).flat_map(|item| item.spellings);
+    let spellings = groups.items.into_iter().flat_map(|item| item.spellings);
     let others: Vec<String> =
         spellings.filter(|spelling| spelling != status).map(|other| format!("{other:?}")).collect();
     if !others.is_empty() {
@@ -107,28 +114,16 @@ async fn name_other_spellings(client: &Client, arguments: &ListArguments, status
 
 async fn count(client: &Client, arguments: &ListArguments, printer: &mut Printer) -> Result<(), Failure> {
     let groups = client.status_groups(&arguments.query()).await;
-    let mut groups = groups.map_err(Failure::request("count the artifacts"))?;
-    // The client asks for the counts of all groups.
-    let is_among = |spellings: &[String], group: &str| spellings.iter().any(|spelling| status_group(spelling) == group);
-    groups.items.retain(|item| arguments.group.is_empty() || is_among(&arguments.group, &item.group));
-    groups.items.retain(|item| !is_among(&arguments.except_group, &item.group));
-    if !arguments.group.is_empty() || !arguments.except_group.is_empty() {
-        groups.warnings = warnings_of_list(client, arguments).await?;
-    }
-    filter_warnings::refuse_mistakes(&groups.warnings, arguments)?;
-    check_complete(groups.complete, arguments, printer)?;
+    let groups = groups.map_err(Failure::request("count the artifacts"))?;
+    arguments.filters.fields.refuse_mistakes(&groups.warnings)?;
+    check_complete(groups.complete)?;
     let row = |item: &StatusGroup| [item.group.clone(), item.count.to_string(), to_the_second(&item.since)];
     let rows = std::iter::once(["GROUP", "COUNT", "OLDEST"].map(str::to_owned)).chain(groups.items.iter().map(row));
     printer.answer(&groups, || Lines::of(&table(rows)))?;
     past::check_known(&groups.unknown.unwrap_or_default(), arguments.allow_incomplete, printer)?;
-    filter_warnings::print(&groups.warnings, printer)?;
+    print_warnings(&groups.warnings, printer)?;
     // The counts come without staleness headers.
     staleness::warn_if_stale(client.freshness().await.unwrap_or_default(), printer)
-}
-
-async fn warnings_of_list(client: &Client, arguments: &ListArguments) -> Result<Vec<FilterWarning>, Failure> {
-    let page = client.list(&arguments.query(), &PageQuery { limit: Some(1), page: None }).await;
-    Ok(page.map_err(Failure::request("count the artifacts"))?.warnings)
 }
 
 async fn count_by(
@@ -137,10 +132,16 @@ async fn count_by(
     name: &AttributeName,
     printer: &mut Printer,
 ) -> Result<(), Failure> {
-    let values = client.attribute_values(name.as_str(), &arguments.query()).await;
-    let values = values.map_err(Failure::request("count the artifacts"))?;
-    filter_warnings::refuse_mistakes(&values.warnings, arguments)?;
-    check_complete(values.complete, arguments, printer)?;
+    let query = arguments.query();
+    let values = client.attribute_values(name.as_str(), &query).await;
+    let mut values = values.map_err(Failure::request("count the artifacts"))?;
+    arguments.filters.fields.refuse_mistakes(&values.warnings)?;
+    check_complete(values.complete)?;
+    let wanted = wanted_items(&arguments.pages, printer).map_or(usize::MAX, |wanted| wanted as usize);
+    if values.items.len() < wanted && values.distinct > values.items.len() as u64 {
+        count_all_values(client, &query, name, &mut values).await?;
+    }
+    values.items.truncate(wanted);
     let mut rows = vec![["COUNT".to_owned(), name.as_str().to_uppercase()]];
     rows.extend(values.items.iter().map(|item| [item.count.to_string(), item.value.clone()]));
     printer.answer(&values, || Lines::of(&table(rows)))?;
@@ -149,22 +150,42 @@ async fn count_by(
         printer.remark(format!("Without a value: {}.", counted(values.without_value, "artifact")));
     }
     if values.distinct > values.items.len() as u64 {
-        printer.remark(format!("These are the {} most frequent of {} values.", values.items.len(), values.distinct));
+        printer.remark(format!(
+            "These are the {} most frequent of {} values. To see the others, add --all",
+            values.items.len(),
+            values.distinct
+        ));
     }
     past::check_known(&values.unknown.unwrap_or_default(), arguments.allow_incomplete, printer)?;
-    filter_warnings::print(&values.warnings, printer)?;
+    print_warnings(&values.warnings, printer)?;
     staleness::warn_if_stale(client.freshness().await.unwrap_or_default(), printer)
 }
 
-/// Counts that are too low look like exact ones.
-fn check_complete(is_complete: bool, arguments: &ListArguments, printer: &mut Printer) -> Result<(), Failure> {
-    const TOO_MANY: &str = "there are too many artifacts or values to count them all";
-    if is_complete {
-        return Ok(());
+/// A node returns only the most frequent values.
+async fn count_all_values(
+    client: &Client,
+    query: &ListQuery,
+    name: &AttributeName,
+    values: &mut AttributeValues,
+) -> Result<(), Failure> {
+    let mut tally = ValueTally::default();
+    let mut next = PageQuery { limit: Some(PAGE_ITEMS_MAX), page: None };
+    loop {
+        let page = client.list(query, &next).await.map_err(Failure::request("count the artifacts"))?;
+        page.items.iter().for_each(|artifact| tally.add(artifact, name));
+        next.page = page.next;
+        if next.page.is_none() {
+            break;
+        }
     }
-    if !arguments.allow_incomplete {
-        return Err(Failure::Refused { detail: format!("{TOO_MANY}. Narrow the --prefix, or add --allow-incomplete") });
-    }
-    printer.remark(format!("plimsoll: warning: {TOO_MANY}"));
+    values.without_value = tally.without_value;
+    values.items = tally.into_items();
+    values.distinct = values.items.len() as u64;
     Ok(())
+}
+
+/// During a rolling upgrade, a node of the previous release may count only a part. That would look like an exact count.
+fn check_complete(is_complete: bool) -> Result<(), Failure> {
+    let detail = "this node cannot count so many artifacts. Upgrade it, or narrow the --prefix";
+    if is_complete { Ok(()) } else { Err(Failure::Refused { detail: detail.to_owned() }) }
 }

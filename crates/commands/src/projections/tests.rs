@@ -56,15 +56,15 @@ async fn not_found_is_printed_as_escaped_text_or_as_a_problem_document() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_list_shows_a_page_or_all_of_them() {
+async fn a_list_shows_all_pages_unless_it_has_a_limit() {
     let node = FakeNode::new();
-    let run = node.run(&["list"]).await;
+    let run = node.run(&["list", "--limit", "1"]).await;
     assert_eq!(run.answers, "s  u  a\n");
     assert!(run.remarks.contains("--page p2"));
-    let run = node.run(&["list", "--all"]).await;
+    let run = node.run(&["list"]).await;
     assert_eq!((run.answers.lines().count(), run.remarks.as_str()), (1, ""));
-    let page: Value = serde_json::from_str(&node.run(&["list", "--output", "json"]).await.answers).unwrap();
-    assert_eq!(page["next"], "p2");
+    let run = node.run(&["list", "--output", "json", "--limit", "1"]).await;
+    assert_eq!(serde_json::from_str::<Value>(&run.answers).unwrap()["next"], "p2");
     let item: Value = serde_json::from_str(&node.run(&["list", "--output", "json", "--all"]).await.answers).unwrap();
     assert_eq!(item["artifact_id"], "a");
 }

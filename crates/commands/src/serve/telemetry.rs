@@ -22,6 +22,7 @@ use tracing_subscriber::{EnvFilter, Layer, Registry};
 
 use crate::exit::Exit;
 use crate::failure::Failure;
+use crate::streams::Blocking;
 
 #[cfg(feature = "otlp")]
 mod otlp;
@@ -51,7 +52,7 @@ pub(crate) fn begin(filter: EnvFilter, format: LogFormat, runtime: &Handle) -> R
     let writer = NonBlockingBuilder::default().buffered_lines_limit(LINES_MAX).thread_name("plimsoll-log");
     // Not the shared handle: a write that blocks there would hold its lock against all other writers.
     let output = io::stderr().as_fd().try_clone_to_owned().context("cannot write the log")?;
-    let (writer, guard) = writer.finish(File::from(output));
+    let (writer, guard) = writer.finish(Blocking(File::from(output)));
     let lost = writer.error_counter();
     let log = tracing_subscriber::fmt::layer().with_writer(writer);
     let log = match format {

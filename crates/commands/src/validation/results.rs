@@ -9,10 +9,11 @@ use plimsoll_client::{Cause, Error};
 use plimsoll_ledger_wire::results_file::{self, ResultsError};
 
 use crate::input::is_standard_input;
+use crate::streams;
 
 pub(super) fn read(path: &Path) -> BuildResults {
     let text = if is_standard_input(path) {
-        results_file::read_text(std::io::stdin().lock())
+        results_file::read_text(streams::stdin())
     } else {
         File::open(path).map_err(ResultsError::from).and_then(results_file::read_text)
     };

@@ -107,7 +107,7 @@ pub(super) async fn requests(
         page.map_err(Failure::request(format!("list the requests of {queue:?}")))
     };
     let layout = Layout::Table(["request", "commit", "state", "since", "attempts", "title"], request_row);
-    print_pages(pages, fetch, |page| (page.items, page.next), layout, printer).await
+    print_pages(pages, fetch, |page| (&mut page.items, &page.next), layout, printer).await
 }
 
 fn details(queue: &ValidationQueue, causes: Vec<(&'static str, String)>) -> Lines {

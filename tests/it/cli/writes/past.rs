@@ -22,6 +22,10 @@ fn the_past_keeps_filters_columns_and_counts_and_lacks_undone_writes() {
     let (a, b) = ("approved  2024-02-01T12:00:00Z  a  bob\n", "draft     2024-02-02T12:00:00Z  b  ann\n");
     assert_eq!(list("--show owner"), format!("{a}{b}"));
     assert_eq!(list("--show owner --sort -since --all --limit 1"), format!("{b}{a}"));
+    for order in ["-id", "-status", "attribute:owner"] {
+        assert_eq!(list(&format!("--show owner --sort {order} --all --limit 1")), format!("{b}{a}"), "{order}");
+    }
+    assert_eq!(list("--show owner --older-than 28d"), a, "ages count back from that time");
     assert_eq!(list("--attribute owner=ann --group draft"), "draft  2024-02-02T12:00:00Z  b\n");
     assert_eq!(
         list("--count --attribute owner=bob"),
