@@ -2,6 +2,9 @@
 
 use std::time::Duration;
 
+/// When simulated time begins.
+pub(crate) const EPOCH: Duration = Duration::from_secs(1_776_000_000);
+
 /// The true time since the beginning of the run. Only a simulated host can ask.
 pub(crate) fn now() -> Duration {
     turmoil::sim_elapsed().unwrap_or_default()

@@ -395,6 +395,11 @@ impl Host {
             cluster.members_max = self.scenario.settings.members_max.unwrap_or(cluster.members_max);
         }
         options.projections.has_small_batches = self.has_small_batches;
+        if self.has_small_batches {
+            // With these budgets, nodes evict parts of the index of lists, and answer by scans.
+            let budget = &mut options.projections.index_bytes;
+            *budget = [4_000, *budget, 20_000][usize::from(self.number % 3)];
+        }
         options.products.queues.clone_from(&self.queues);
         options.products.repositories.extend(self.repository.clone());
         let platform = self.platform().await?;

@@ -1,5 +1,5 @@
 //! The clients near each node. The `users` give the figures of a run. All others are probes, which only feed the invariants: an emitter
-//! that posts, retries and retires, a reader and a watcher of cursors, an importer, a follower of the change feed, a tracker of git logs,
+//! that posts, retries and retires, a reader of cursors and lists, a watcher, an importer, a follower of the change feed, a tracker of git logs,
 //! an editor that uses the whole API of projections, an author of directives and a contender for them, a producer of packages, an
 //! unauthorized client, and a monitor. Some scenarios also have operators who call `cluster init` and manage API tokens,
 //! and repairers who undo and erase writes, with followers of the log.
@@ -12,6 +12,7 @@ mod follower;
 pub(crate) mod founder;
 mod importer;
 mod inspector;
+mod lister;
 mod prober;
 mod producer;
 mod reader;
@@ -21,9 +22,9 @@ pub(crate) mod token_manager;
 mod tracker;
 mod users;
 
-pub(crate) use editor::list;
 pub(crate) use follower::{Follower, PREFIXES};
 pub(crate) use inspector::Inspector;
+pub(crate) use lister::list;
 pub(crate) use producer::LASTING;
 pub(crate) use reader::BOUNDED;
 pub(crate) use repairer::retry_purged;

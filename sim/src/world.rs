@@ -17,6 +17,7 @@ use futures_util::FutureExt as _;
 use futures_util::future::join_all;
 use turmoil::{Builder, Sim};
 
+use crate::clock::EPOCH;
 use crate::faults::{Event, Fault, spans};
 use crate::history::History;
 use crate::host::Host;
@@ -38,9 +39,6 @@ use faults_of_run::FaultInjector;
 use judge::{Found, Judge};
 use link_latency::{Distances, LATENCY_MIN};
 use meter::Meter;
-
-/// When simulated time begins.
-const EPOCH: Duration = Duration::from_secs(1_776_000_000);
 
 /// Segments that may wait on a connection.
 const TCP_CAPACITY: usize = 4_096;

@@ -1,7 +1,9 @@
 //! Lists and counts of the editors' artifacts: the queries, and their responses.
 
 use std::fmt::Write as _;
+use std::time::Duration;
 
+use plimsoll_domain::timestamp::UnixNanos;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
@@ -9,6 +11,7 @@ use serde::Deserialize;
 
 use super::edits::{FOLDERS, ROOT, State};
 use crate::client::encoded;
+use crate::clock::EPOCH;
 
 /// The statuses that editors post, each with the group that the manual gives it.
 pub(crate) const STATUSES: [(&str, &str); 6] = [
@@ -23,12 +26,17 @@ pub(crate) const STATUSES: [(&str, &str); 6] = [
 /// The queries of a run. They are few, so that a node which keeps results is asked the same again after changes.
 const QUERIES: usize = 6;
 
-const FILTERS: [Filter; 14] = [
+const FILTERS: [Filter; 19] = [
     Filter::Status("Accepted"),
     Filter::Status("in_review"),
     Filter::Group("accepted."),
     Filter::Group("In Review"),
     Filter::ExceptGroup("Accepted"),
+    Filter::ExceptStatus("accepted."),
+    Filter::SinceBefore(Duration::from_secs(4)),
+    Filter::SinceAfter(Duration::from_secs(2)),
+    Filter::ExceptAttribute { name: "labels", value: "api" },
+    Filter::WithoutAttribute("owner"),
     Filter::Search("OLD"),
     Filter::Search("Draft"),
     Filter::Text("FLOW"),
@@ -45,6 +53,9 @@ pub(crate) struct Query {
     pub(crate) prefix: &'static str,
     pub(crate) filters: Vec<Filter>,
     pub(crate) order: Order,
+    pub(crate) is_descending: bool,
+    /// The attribute whose values are counted.
+    pub(crate) counted: &'static str,
     /// The size of a page.
     pub(crate) limit: usize,
 }
@@ -55,23 +66,35 @@ pub(crate) enum Filter {
     /// One of the spellings in [`STATUSES`].
     Group(&'static str),
     ExceptGroup(&'static str),
+    ExceptStatus(&'static str),
+    /// The time counts from the start of the run.
+    SinceBefore(Duration),
+    SinceAfter(Duration),
     Search(&'static str),
     Text(&'static str),
     Attribute {
         name: &'static str,
         value: &'static str,
     },
+    ExceptAttribute {
+        name: &'static str,
+        value: &'static str,
+    },
+    WithoutAttribute(&'static str),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Order {
     Id,
-    OldestFirst,
-    NewestFirst,
+    Since,
+    Title,
+    Status,
+    /// By the attribute `priority`, which is a number.
+    Priority,
 }
 
 impl Query {
-    /// The queries that the editors and the judge send in the run of a seed.
+    /// The queries that the clients and the judge send in the run of a seed.
     pub(crate) fn of_seed(seed: u64) -> Vec<Self> {
         let mut rng = StdRng::from_seed(*blake3::hash(format!("{seed} queries").as_bytes()).as_bytes());
         (0..QUERIES).map(|_| Self::draw(&mut rng)).collect()
@@ -83,24 +106,30 @@ impl Query {
         let mut filters: Vec<Filter> = FILTERS.sample(rng, count).copied().collect();
         // Only `attribute` may be repeated.
         filters.dedup_by(|one, other| one.key() == other.key() && one.key() != "attribute");
-        let order = [Order::Id, Order::OldestFirst, Order::NewestFirst][rng.random_range(0..3)];
-        Self { prefix, filters, order, limit: rng.random_range(2..=8) }
+        let order = [Order::Id, Order::Since, Order::Title, Order::Status, Order::Priority][rng.random_range(0..5)];
+        let counted = ["owner", "labels", "priority"][rng.random_range(0..3)];
+        Self { prefix, filters, order, is_descending: rng.random_bool(0.5), counted, limit: rng.random_range(2..=8) }
     }
 
     /// The path of the first page of the list.
     pub(crate) fn list_path(&self) -> String {
         let order = match self.order {
             Order::Id => "id",
-            Order::OldestFirst => "since",
-            Order::NewestFirst => "-since",
+            Order::Since => "since",
+            Order::Title => "title",
+            Order::Status => "status",
+            Order::Priority => "attribute:priority",
         };
-        format!("/projections?{}&order={order}&limit={}", self.parameters(), self.limit)
+        let sign = if self.is_descending { "-" } else { "" };
+        format!("/projections?{}&order={sign}{order}&limit={}", self.parameters(), self.limit)
     }
 
-    /// The path of the counts. `None` if they do not take one of the filters.
-    pub(crate) fn counts_path(&self) -> Option<String> {
-        let is_countable = self.filters.iter().all(|filter| ["text", "attribute"].contains(&filter.key()));
-        is_countable.then(|| format!("/status-groups?{}", self.parameters()))
+    pub(crate) fn counts_path(&self) -> String {
+        format!("/status-groups?{}", self.parameters())
+    }
+
+    pub(crate) fn values_path(&self) -> String {
+        format!("/attribute-values?{}&name={}", self.parameters(), self.counted)
     }
 
     fn parameters(&self) -> String {
@@ -119,20 +148,28 @@ impl Filter {
             Self::Status(_) => "status",
             Self::Group(_) => "group",
             Self::ExceptGroup(_) => "except_group",
+            Self::ExceptStatus(_) => "except_status",
+            Self::SinceBefore(_) => "since_before",
+            Self::SinceAfter(_) => "since_after",
+            Self::ExceptAttribute { .. } => "except_attribute",
+            Self::WithoutAttribute(_) => "without_attribute",
             Self::Search(_) => "search",
             Self::Text(_) => "text",
             Self::Attribute { .. } => "attribute",
         }
     }
 
-    fn argument(self) -> String {
+    pub(crate) fn argument(self) -> String {
         match self {
             Self::Status(text)
             | Self::Group(text)
             | Self::ExceptGroup(text)
+            | Self::ExceptStatus(text)
+            | Self::WithoutAttribute(text)
             | Self::Search(text)
             | Self::Text(text) => text.to_owned(),
-            Self::Attribute { name, value } => format!("{name}={value}"),
+            Self::SinceBefore(time) | Self::SinceAfter(time) => UnixNanos::new(0).after(EPOCH + time).to_text(),
+            Self::Attribute { name, value } | Self::ExceptAttribute { name, value } => format!("{name}={value}"),
         }
     }
 }
@@ -144,9 +181,12 @@ pub(crate) struct Listing {
     pub(crate) query: Query,
     /// Whether the nodes were equal, and nothing changed any more.
     pub(crate) is_settled: bool,
+    /// The artifacts that did not change at the node while it responded, whether or not they match. Empty if it is settled.
+    pub(crate) unchanged: Vec<Row>,
     /// Those of all pages.
     pub(crate) rows: Vec<Row>,
-    pub(crate) counts: Option<Counts>,
+    pub(crate) counts: Counts,
+    pub(crate) values: Vec<ValueCount>,
 }
 
 /// An item of a list.
@@ -170,4 +210,10 @@ pub(crate) struct GroupCount {
     pub(crate) group: String,
     pub(crate) count: usize,
     pub(crate) since: String,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+pub(crate) struct ValueCount {
+    pub(crate) value: String,
+    pub(crate) count: usize,
 }

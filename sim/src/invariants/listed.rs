@@ -1,19 +1,20 @@
 //! A list has the artifacts that match its filters, in its order, and the counts agree with it (*Listed*).
 //!
-//! During the run, a list may miss changes, so only the rows that it has are judged. Once the nodes are equal, it must have exactly the
-//! matching artifacts, as its node shows them one by one.
+//! During the run, a list is judged by the rows that it has, and by the artifacts that did not change while it was read. Once the nodes are
+//! equal, it must have exactly the matching artifacts, as its node shows them one by one.
 
+use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
 use crate::history::edits::{Edits, State, View};
-use crate::history::listing::{Counts, Filter, GroupCount, Listing, Order, Query, Row, STATUSES};
+use crate::history::listing::{Counts, Filter, GroupCount, Listing, Order, Query, Row, STATUSES, ValueCount};
 
 pub(super) fn broken(edits: &Edits) -> Vec<String> {
     let mut broken = Vec::new();
     for listing in &edits.listings {
-        let Listing { node, query, rows, .. } = listing;
+        let Listing { node, query, rows, counts, values, .. } = listing;
         let expected = if listing.is_settled {
             select(query, edits.views.iter().filter(|view| view.node == *node).filter_map(row_of))
         } else {
@@ -24,13 +25,35 @@ pub(super) fn broken(edits: &Edits) -> Vec<String> {
             let path = query.list_path();
             broken.push(format!("n{node} answers {path} with {:?} in place of {:?}", rows.get(at), expected.get(at)));
         }
-        if let Some(counts) = listing.counts.as_ref().filter(|_| listing.is_settled)
-            && !are_counts_right(counts, query, &expected)
-        {
-            broken.push(format!("n{node} counts {query:?} as {counts:?}, and has {expected:?}"));
+        if !listing.is_settled {
+            broken.extend(wrong_about_unchanged(listing));
+        } else if !are_counts_right(counts, query, &expected) || !are_values_right(values, query, &expected) {
+            broken.push(format!("n{node} counts {query:?} as {counts:?} and {values:?}, and has {expected:?}"));
         }
     }
     broken
+}
+
+/// An artifact that does not change is listed once if it matches, and else not at all. The counts include it.
+fn wrong_about_unchanged(Listing { node, query, unchanged, rows, counts, values, .. }: &Listing) -> Option<String> {
+    let expected = select(query, unchanged.iter().cloned());
+    let is_unchanged = |row: &&Row| unchanged.iter().any(|other| other.artifact_id == row.artifact_id);
+    let listed = Vec::from_iter(rows.iter().filter(is_unchanged).cloned());
+    if listed != expected {
+        let path = query.list_path();
+        return Some(format!(
+            "n{node} answers {path} with {listed:?} of the unchanged artifacts, in place of {expected:?}"
+        ));
+    }
+    let has_group = |row: &Row| {
+        let least = expected.iter().filter(|other| other.group == row.group).count();
+        counts.items.iter().any(|item| item.group == row.group && item.count >= least)
+    };
+    let has_value =
+        |(value, least): (String, usize)| values.iter().any(|item| item.value == value && item.count >= least);
+    let are_counted = expected.iter().all(has_group) && value_counts(query, &expected).into_iter().all(has_value);
+    (!are_counted)
+        .then(|| format!("n{node} counts {query:?} as {counts:?} and {values:?}, and has at least {expected:?}"))
 }
 
 fn row_of(view: &View) -> Option<Row> {
@@ -48,22 +71,45 @@ fn select(query: &Query, rows: impl Iterator<Item = Row>) -> Vec<Row> {
         row.artifact_id.starts_with(query.prefix) && query.filters.iter().all(|filter| passes(row, *filter))
     };
     let mut rows: Vec<Row> = rows.filter(is_match).collect();
-    rows.sort_by(|one, other| one.artifact_id.cmp(&other.artifact_id));
-    match query.order {
-        Order::Id => {}
-        Order::OldestFirst => rows.sort_by(|one, other| one.state.since.cmp(&other.state.since)),
-        Order::NewestFirst => rows.sort_by(|one, other| other.state.since.cmp(&one.state.since)),
-    }
+    rows.sort_by(|one, other| compare(query, one, other).then_with(|| one.artifact_id.cmp(&other.artifact_id)));
     rows
 }
 
+/// Rows without a value come last in both directions.
+fn compare(query: &Query, one: &Row, other: &Row) -> Ordering {
+    let key = |Row { artifact_id, group, state }: &Row| match query.order {
+        Order::Id => Some(artifact_id.clone()),
+        Order::Since => Some(state.since.clone()),
+        Order::Title => state.title.as_deref().map(with_padded_numbers),
+        Order::Status => Some(format!("{group}\0{}", with_padded_numbers(&state.status))),
+        Order::Priority => state.attributes.get("priority").and_then(Value::as_f64).map(|size| format!("{size:020.6}")),
+    };
+    match (key(one), key(other)) {
+        (Some(one), Some(other)) if query.is_descending => other.cmp(&one),
+        (Some(one), Some(other)) => one.cmp(&other),
+        (one, other) => one.is_none().cmp(&other.is_none()),
+    }
+}
+
+/// Such texts sort without regard to case, and by the size of their numbers.
+fn with_padded_numbers(text: &str) -> String {
+    let characters = Vec::from_iter(text.to_lowercase().chars());
+    let runs = characters.chunk_by(|one, next| one.is_ascii_digit() == next.is_ascii_digit()).map(String::from_iter);
+    runs.map(|run| if run.starts_with(char::is_numeric) { format!("{run:0>20}") } else { run }).collect()
+}
+
 fn passes(row: &Row, filter: Filter) -> bool {
-    let State { status, title, attributes, .. } = &row.state;
+    let State { status, since, title, attributes, .. } = &row.state;
     let contains = |text: &str, part: &str| text.to_lowercase().contains(&part.to_lowercase());
     match filter {
         Filter::Status(wanted) => status == wanted,
         Filter::Group(spelling) => group_of(status) == group_of(spelling),
         Filter::ExceptGroup(spelling) => group_of(status) != group_of(spelling),
+        Filter::ExceptStatus(unwanted) => status != unwanted,
+        Filter::SinceBefore(_) => *since < filter.argument(),
+        Filter::SinceAfter(_) => *since > filter.argument(),
+        Filter::ExceptAttribute { name, value } => !passes(row, Filter::Attribute { name, value }),
+        Filter::WithoutAttribute(name) => !attributes.contains_key(name),
         Filter::Search(part) => contains(&row.artifact_id, part),
         Filter::Text(words) => {
             let mut texts: Vec<String> = attributes.values().flat_map(texts_of).collect();
@@ -84,6 +130,20 @@ fn texts_of(value: &Value) -> Vec<String> {
         Value::Array(items) => items.iter().flat_map(texts_of).collect(),
         other => vec![other.to_string()],
     }
+}
+
+fn value_counts(query: &Query, rows: &[Row]) -> BTreeMap<String, usize> {
+    let mut counts = BTreeMap::new();
+    for text in rows.iter().filter_map(|row| row.state.attributes.get(query.counted)).flat_map(texts_of) {
+        *counts.entry(text).or_default() += 1;
+    }
+    counts
+}
+
+fn are_values_right(values: &[ValueCount], query: &Query, rows: &[Row]) -> bool {
+    let mut by_value = Vec::from_iter(values.iter().map(|item| (item.value.clone(), item.count)));
+    by_value.sort();
+    values.is_sorted_by(|one, next| one.count >= next.count) && by_value.into_iter().eq(value_counts(query, rows))
 }
 
 fn are_counts_right(counts: &Counts, query: &Query, rows: &[Row]) -> bool {
@@ -126,7 +186,7 @@ mod tests {
     }
 
     fn query(prefix: &'static str, filters: &[Filter], order: Order) -> Query {
-        Query { prefix, filters: filters.to_vec(), order, limit: 2 }
+        Query { prefix, filters: filters.to_vec(), order, is_descending: false, counted: "labels", limit: 2 }
     }
 
     fn selected(query: &Query) -> Vec<Row> {
@@ -136,12 +196,21 @@ mod tests {
     #[test]
     fn filters_and_orders_follow_the_manual() {
         let ids = |query: Query| Vec::from_iter(selected(&query).into_iter().map(|row| row.artifact_id)).join(" ");
-        assert_eq!(ids(query("a/", &[], Order::OldestFirst)), "a/b/2 a/1");
-        assert_eq!(ids(query("a", &[], Order::NewestFirst)), "ab/3 a/1 a/b/2");
+        assert_eq!(ids(query("a/", &[], Order::Since)), "a/b/2 a/1");
+        for (order, expected) in [
+            (Order::Since, "ab/3 a/1 a/b/2"),
+            (Order::Status, "ab/3 a/b/2 a/1"),
+            (Order::Title, "a/b/2 a/1 ab/3"),
+            (Order::Priority, "ab/3 a/1 a/b/2"),
+        ] {
+            assert_eq!(ids(Query { is_descending: true, ..query("a", &[], order) }), expected, "{order:?}");
+        }
         for (filter, expected) in [
             (Filter::Status("Accepted"), "a/1"),
             (Filter::Group("Accepted"), "a/1 a/b/2"),
             (Filter::ExceptGroup("Accepted"), "ab/3"),
+            (Filter::ExceptAttribute { name: "labels", value: "api" }, "a/b/2 ab/3"),
+            (Filter::WithoutAttribute("priority"), "a/1 a/b/2"),
             (Filter::Search("B/"), "a/b/2 ab/3"),
             (Filter::Text("FLOW log"), "a/b/2"),
             (Filter::Attribute { name: "labels", value: "api" }, "a/1"),
@@ -155,8 +224,10 @@ mod tests {
     fn is_sound(change: impl FnOnce(&mut Listing)) -> bool {
         let query = query("a/", &[], Order::Id);
         let items = vec![GroupCount { group: "accepted".into(), count: 2, since: "1".into() }];
-        let counts = Some(Counts { items, folders: vec!["a/b/".into()] });
-        let mut listing = Listing { node: 1, rows: selected(&query), query, is_settled: true, counts };
+        let counts = Counts { items, folders: vec!["a/b/".into()] };
+        let values = ["api", "search"].map(|value| ValueCount { value: value.into(), count: 1 }).into();
+        let rows = selected(&query);
+        let mut listing = Listing { node: 1, query, is_settled: true, unchanged: Vec::new(), rows, counts, values };
         change(&mut listing);
         broken(&Edits { listings: vec![listing], views: views(), ..Edits::default() }).is_empty()
     }
@@ -166,8 +237,25 @@ mod tests {
         assert!(is_sound(|_| {}));
         assert!(!is_sound(|listing| listing.rows.truncate(1)));
         assert!(!is_sound(|listing| listing.rows[0].state.title = Some("Old".into())));
-        assert!(!is_sound(|listing| listing.counts.as_mut().unwrap().items[0].count = 3));
-        assert!(!is_sound(|listing| listing.counts.as_mut().unwrap().folders.clear()));
+        assert!(!is_sound(|listing| listing.counts.items[0].count = 3));
+        assert!(!is_sound(|listing| listing.counts.folders.clear()));
+        assert!(!is_sound(|listing| listing.values[0].count = 2));
+    }
+
+    #[test]
+    fn during_the_run_an_unchanged_artifact_is_listed_once_and_counted() {
+        let is_sound = |change: fn(&mut Listing)| {
+            is_sound(|listing| {
+                listing.is_settled = false;
+                listing.unchanged = views().iter().filter_map(row_of).collect();
+                change(listing);
+            })
+        };
+        assert!(is_sound(|listing| listing.counts.items[0].count = 3));
+        assert!(!is_sound(|listing| listing.rows.truncate(1)));
+        assert!(!is_sound(|listing| listing.rows.push(listing.rows[1].clone())));
+        assert!(!is_sound(|listing| listing.counts.items[0].count = 1));
+        assert!(!is_sound(|listing| listing.values.clear()));
     }
 
     #[test]

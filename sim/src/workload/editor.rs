@@ -16,13 +16,11 @@ use serde_json::json;
 use tokio::time::sleep;
 
 use self::script::{Action, Draft, Precondition, Script};
-use super::{Clients, Pace, now};
+use super::{Clients, Pace, lister, now};
 use crate::client::{Answer, Asking, ask, encoded};
 use crate::history::edits::{Condition, ConditionalWrites, FOLDERS, Post, ProducedRef};
 use crate::history::followed::Version;
-use crate::history::listing::{Listing, Query, Row};
 use crate::history::{Outcome, Try, stamp_of};
-use crate::net::Weather;
 
 /// Only the first nodes have an editor near them.
 const EDITORS_MAX: u8 = 3;
@@ -133,12 +131,7 @@ impl Editor<'_> {
                     self.post(&draft, node).await;
                 }
             }
-            Action::List(index) => {
-                let queries = Query::of_seed(clients.plan.seed);
-                if let Ok(listing) = list(&clients.weather, node, &queries[index % queries.len()]).await {
-                    clients.history.edits().listings.push(listing);
-                }
-            }
+            Action::List(index) => lister::look(clients, node, index).await,
         }
     }
 
@@ -223,26 +216,4 @@ impl Editor<'_> {
         let disks = answer.as_ref().map_or(1, |answer| answer.copies);
         Try { store, asked, told: now(), disks, outcome, stamp: answer.as_ref().and_then(stamp_of) }
     }
-}
-
-/// Reads all pages of a list, and its counts.
-pub(crate) async fn list(weather: &Weather, node: u8, query: &Query) -> anyhow::Result<Listing> {
-    let get = async |path: &str| {
-        let answer = ask(weather, Asking::of(node, Method::GET, path)).await?;
-        anyhow::ensure!(answer.status == 200, "n{node} answered {path} with {} {}", answer.status, answer.text);
-        Ok(answer.body)
-    };
-    let mut rows = Vec::new();
-    let mut path = query.list_path();
-    loop {
-        let mut page = get(&path).await?;
-        rows.append(&mut serde_json::from_value::<Vec<Row>>(page["items"].take())?);
-        let Some(next) = page["next"].as_str() else { break };
-        path = format!("{}&page={}", query.list_path(), encoded(next));
-    }
-    let counts = match query.counts_path() {
-        Some(path) => Some(serde_json::from_value(get(&path).await?)?),
-        None => None,
-    };
-    Ok(Listing { node, query: query.clone(), is_settled: false, rows, counts })
 }

@@ -85,6 +85,8 @@ impl Inspector<'_> {
             format!("/projections/{artifact}/conflicts"),
             format!("/projections/{artifact}/explanation"),
             format!("/projections?prefix={artifact}"),
+            format!("/projections?prefix={artifact}&order=title"),
+            format!("/attribute-values?prefix={artifact}&name=owner"),
             format!("/writes?artifact_id={artifact}"),
         ];
         for (path, result) in paths.iter().zip(join_all(paths.iter().map(|path| self.get(path))).await) {

@@ -1,4 +1,4 @@
-//! Probes that read: one polls cursors and remembers what it saw, the other waits for what it was told of elsewhere.
+//! Probes that read: one polls cursors and lists and remembers what it saw, the other waits for what it was told of elsewhere.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use rand::RngExt as _;
 use rand::rngs::StdRng;
 use serde_json::Value;
 
-use super::{Clients, Pace, now};
+use super::{Clients, Pace, lister, now};
 use crate::client::{Answer, Asking, ask};
 use crate::history::Store;
 use crate::history::{Attempt, Service};
@@ -36,6 +36,9 @@ pub(super) async fn read(clients: &Clients, mut rng: StdRng, pace: Pace) {
         match rng.random_range(0..5 * HISTORIES) {
             0 => look_at_metrics(clients).await,
             1 | 2 => look_at_state(clients, &artifact).await,
+            3 if !clients.history.edits().artifacts.is_empty() => {
+                lister::look(clients, node, rng.random_range(0..100)).await;
+            }
             drawn if drawn % HISTORIES == 0 => compare(clients, &artifact).await,
             _ => {
                 let store = clients.store(node);
