@@ -115,7 +115,8 @@ impl<Item: Copy> Block<Item> {
         self.items.splice(old, new.iter().copied());
         // Rows are first set in their order, so the block is now as large as it will usually be.
         if slot + 1 == BLOCK_ROWS as usize || length < self.items.capacity() / 2 {
-            self.items.shrink_to_fit();
+            // The allocator would keep the whole allocation if it were only asked to shrink it a little.
+            self.items = self.items.as_slice().into();
         }
     }
 
