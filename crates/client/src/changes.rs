@@ -30,7 +30,7 @@ use http::header::ACCEPT;
 use http::{HeaderMap, HeaderValue, Method};
 use plimsoll_domain::back_off::BackOff;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_wire::http::v1::{Change, FeedHeartbeat};
+use plimsoll_wire::http::v1::{Change, FeedHeartbeat, FreshnessState};
 use plimsoll_wire::problem::Kind;
 use tokio::time::Instant;
 
@@ -116,6 +116,7 @@ impl Client {
             heartbeat_ms: HEARTBEAT_MS_USUAL,
             cluster_id: None,
             complete_until: None,
+            has_backlog: true,
             check_at: Instant::now(),
             return_at: Instant::now(),
             return_pauses: RETURN_PAUSES,
@@ -143,6 +144,8 @@ pub struct Changes {
     heartbeat_ms: u64,
     cluster_id: Option<String>,
     complete_until: Option<UnixNanos>,
+    /// Whether the last heartbeat said that the feed or its node is catching up.
+    has_backlog: bool,
     check_at: Instant,
     /// The earliest time for a return to the preferred endpoint.
     return_at: Instant,
@@ -258,6 +261,25 @@ impl Changes {
             }
             self.proceed().await?;
         }
+    }
+
+    /// Like [`Changes::next`], and also returns after each heartbeat and each attempt to connect. Use it to store [`Changes::position`]
+    /// while nothing changes, or to watch [`Changes::is_catching_up`]. Cancelling loses nothing.
+    ///
+    /// # Errors
+    /// As of [`Changes::next`].
+    pub async fn step(&mut self) -> Result<Option<ChangeEvent>, Error> {
+        if self.held.is_none() {
+            self.proceed().await?;
+        }
+        Ok(self.held.take())
+    }
+
+    /// Whether the feed is disconnected, is still delivering missed changes, or is at a node that is still fetching such changes. A node
+    /// that is cut off has nothing to fetch, so it is stale without catching up.
+    #[must_use]
+    pub fn is_catching_up(&self) -> bool {
+        self.has_backlog || self.status == FeedStatus::Disconnected
     }
 
     /// Whether the feed is connected, and how current the changes so far are. It is updated only while you wait for the feed.
@@ -381,6 +403,7 @@ impl Changes {
         self.heartbeat_ms = heartbeat.heartbeat_ms;
         self.cluster_id.clone_from(&heartbeat.cluster_id);
         self.complete_until = complete_until(&heartbeat);
+        self.has_backlog = heartbeat.catching_up || heartbeat.freshness.state() == FreshnessState::CatchingUp;
         stream.freshness.note_heartbeat(heartbeat);
         self.update_status();
     }

@@ -54,6 +54,20 @@ async fn a_tracker_keeps_the_least_current_read_even_if_that_found_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_feed_that_is_cut_off_catches_up_only_while_its_heartbeats_say_so() {
+    let behind = heartbeat("a", "cut_off").replace("\"elapsed_ms\"", "\"catching_up\":true,\"elapsed_ms\"");
+    let events =
+        [behind, event(&portable("a", 1), "missed"), heartbeat("a", "cut_off"), event(&portable("a", 2), "new")];
+    let node = Node::new([Reply::broken_stream(EVENTS, &[&events.concat()])]);
+    let mut changes = node.client().changes(ChangesQuery::default());
+    assert!(changes.is_catching_up());
+    for expected in [true, false] {
+        while changes.step().await.unwrap().is_none() {}
+        assert_eq!(changes.is_catching_up(), expected);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn each_change_of_state_is_reported_once_among_the_changes() {
     let events = [
         heartbeat("a", "catching_up"),

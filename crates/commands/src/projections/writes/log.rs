@@ -1,20 +1,21 @@
 //! `plimsoll artifacts log`.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::num::NonZeroU32;
 use std::time::Duration;
 
 use clap::Args;
-use plimsoll_client::wire::http::v1::{LoggedWrite, RefName, WriteSelection};
+use plimsoll_client::wire::http::v1::{LoggedWrite, ProducedRef, RefName, WriteSelection};
 use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{Client, Error, FeedStatus, WriteOrder};
 use serde::Serialize;
 
 use super::selection::Selection;
 use crate::failure::Failure;
+use crate::printer::Printer;
 use crate::printer::table::{NOTHING, to_the_second};
-use crate::printer::{Printer, counted};
 use crate::projections::amendments::amendment_notes;
+use crate::projections::history::pull_request_name;
 use crate::projections::read::attribute_text;
 use crate::projections::staleness::{self, FeedWarnings};
 
@@ -160,6 +161,8 @@ fn line(write: &LoggedWrite) -> String {
     }
     if write.hidden {
         line.push_str("  (hidden by a deletion)");
+    } else if write.superseded && write.amendments.undone.is_none() {
+        line.push_str("  (superseded)");
     }
     line + &amendment_notes(&write.amendments)
 }
@@ -170,15 +173,26 @@ fn values(write: &LoggedWrite) -> String {
     parts.extend(write.title.iter().map(|title| format!("title \"{title}\"")));
     parts.extend(write.url.iter().map(|url| format!("link {url}")));
     parts.extend(write.attributes.iter().map(|(name, value)| attribute_text(name, value)));
-    // A link has both forms of its ref, and restores it.
-    let named = BTreeSet::from_iter(write.produced_refs.iter().map(RefName::from));
-    let refs = [
-        (named.len(), "ref"),
-        (write.removed_refs.len(), "removed ref"),
-        (write.restored_refs.iter().filter(|name| !named.contains(name)).count(), "restored ref"),
-    ];
-    parts.extend(refs.into_iter().filter(|(count, _)| *count > 0).map(|(count, noun)| counted(count as u64, noun)));
+    parts.extend(refs(write));
     parts.extend(write.since.iter().map(|time| format!("since {}", to_the_second(time))));
     parts.extend(write.occurred_at.iter().map(|time| format!("dated {}", to_the_second(time))));
     if parts.is_empty() { NOTHING.to_owned() } else { parts.join(", ") }
+}
+
+/// A link has both forms of its ref, and restores it. It is named once.
+fn refs(write: &LoggedWrite) -> Vec<String> {
+    let text = |name: &RefName| format!("{} {}", name.target_repo, name.idempotency_key);
+    let mut produced = BTreeMap::new();
+    for one in &write.produced_refs {
+        let name = RefName::from(one);
+        if let ProducedRef::Resolved { url, .. } = one {
+            produced.insert(name, format!("linked {}", pull_request_name(url)));
+        } else {
+            produced.entry(name).or_insert_with_key(|name| format!("pending ref {}", text(name)));
+        }
+    }
+    let removed = write.removed_refs.iter().map(|name| format!("removed ref {}", text(name)));
+    let restored = write.restored_refs.iter().filter(|name| !produced.contains_key(name));
+    let marks = Vec::from_iter(removed.chain(restored.map(|name| format!("restored ref {}", text(name)))));
+    produced.into_values().chain(marks).collect()
 }

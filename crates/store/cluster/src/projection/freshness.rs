@@ -27,6 +27,8 @@ pub struct Freshness {
     pub regions_degraded: Vec<Region>,
     /// The staleness beyond which a reader is not current.
     pub staleness_max: Duration,
+    /// Whether the node is not ready yet, or is far behind a member whose facts are arriving, as after a partition.
+    pub is_catching_up: bool,
 }
 
 /// A node that knows nothing about the other members.
@@ -45,6 +47,7 @@ impl Freshness {
         no_contact: None,
         regions_degraded: Vec::new(),
         staleness_max: LAG_TOLERATED,
+        is_catching_up: false,
     };
 
     /// Whether the two differ only in their ages.
@@ -52,11 +55,13 @@ impl Freshness {
         self.state == other.state
             && self.regions_missing == other.regions_missing
             && self.regions_degraded == other.regions_degraded
+            && self.is_catching_up == other.is_catching_up
     }
 
     pub(crate) fn now(context: &Context) -> Self {
+        let mut is_catching_up = !context.lifecycle.is_ready();
         if context.lifecycle.awaits_contact() {
-            return Self::default();
+            return Self { is_catching_up, ..Self::default() };
         }
         // Otherwise there may be members that this node has not met, or has removed although they run.
         let knows_all_members = context.lifecycle.is_ready() && context.refusals.outvoters.addresses().is_empty();
@@ -76,13 +81,17 @@ impl Freshness {
                 let region = &peer.entry.member.region;
                 if !peer.entry.gone && age.is_none_or(|age| age > lag_max) {
                     degraded.insert(region);
+                    let has_backlog = peer.heartbeat.is_some_and(|latest| latest.sequence > peer.watermark.sequence);
+                    let is_sending =
+                        peer.link.is_some() && !peer.has_stamps_ahead && peer.heard_at.elapsed() <= silence_max;
+                    is_catching_up |= has_backlog && is_sending;
                 }
                 if !peer.entry.gone && region != here {
                     let age_max = if peer.link.is_some() { lag_max } else { silence_max };
                     regions.entry(region).or_default().add_member(age, age_max);
                 }
             }
-            Self::judge(staleness, regions, degraded, lag_max)
+            Self { is_catching_up, ..Self::judge(staleness, regions, degraded, lag_max) }
         })
     }
 
@@ -112,6 +121,7 @@ impl Freshness {
             no_contact,
             regions_degraded: degraded.into_iter().cloned().collect(),
             staleness_max: lag_max,
+            is_catching_up: false,
         }
     }
 }

@@ -1,5 +1,6 @@
 //! The fold: from a set of facts to the state of an artifact, at once or one fact at a time.
 
+use std::borrow::Cow;
 use std::cmp::Reverse;
 
 use super::age::{Gap, Statuses, Winner, status_of};
@@ -57,17 +58,17 @@ pub enum Merge {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Merged {
+pub struct Merged<'a> {
     pub merge: Merge,
     /// The fact, joined with its stored version.
-    pub fact: Fact,
+    pub fact: Cow<'a, Fact>,
     /// Whether the transition id came with two contents: rule 6.
     pub conflict: bool,
     /// The refs for which two answers of the forge disagree: rule 3.
     pub disputes: Vec<RefKey>,
 }
 
-impl Merged {
+impl Merged<'_> {
     /// Whether the merge has erased more fields than the stored fact had.
     pub fn erases_from(&self, known: &Fact) -> bool {
         self.fact.amendments.erased().len() > known.amendments.erased().len()
@@ -103,6 +104,18 @@ impl Projection {
     /// The places of the transitions that give the status and each register, with repetitions.
     pub fn deciding_places(&self) -> impl Iterator<Item = Place> {
         self.winner.iter().map(|winner| winner.place).chain(self.registers.places())
+    }
+
+    /// Whether a fact of this artifact has lost. A transition with a status is judged by that alone, and refs never lose to later ones.
+    pub fn supersedes(&self, fact: &Fact) -> bool {
+        let place = fact.place();
+        match fact.transition() {
+            _ if fact.is_undone() => true,
+            None => self.is_visible() || self.tombstone != Some(fact.first),
+            Some(_) if self.hides(place) => true,
+            Some(Transition { status: Some(_), .. }) => self.winner.as_ref().is_none_or(|winner| winner.place != place),
+            Some(transition) => transition.refs().is_empty() && self.registers.places().all(|other| other != place),
+        }
     }
 
     pub fn check(&self) {
@@ -167,22 +180,22 @@ impl Projection {
     ///
     /// # Errors
     /// The error of `history`. The caller then has to discard the state, the rows, the mentions and the gap.
-    pub fn merge<H: History>(
+    pub fn merge<'a, H: History>(
         &mut self,
         (rows, mentions, gap): (&mut RefRows, &mut Mentions, &mut Option<Gap>),
         known: Option<&Fact>,
-        arriving: &Fact,
+        arriving: &'a Fact,
         history: &H,
-    ) -> Result<Merged, H::Error> {
+    ) -> Result<Merged<'a>, H::Error> {
         assert!(
             known.is_none_or(|known| known.artifact() == arriving.artifact()),
             "a projection is folded from the facts of one artifact"
         );
         // A later stamp changes the token in any case.
         let before = if self.seen < Some(arriving.last) { None } else { self.token(arriving.artifact()) };
-        let Joined { fact, conflict, mut disputes } = match known {
-            None => Joined { fact: arriving.clone(), conflict: false, disputes: Vec::new() },
-            Some(known) => known.join(arriving),
+        let (fact, conflict, mut disputes) = match known.map(|known| known.join(arriving)) {
+            None => (Cow::Borrowed(arriving), false, Vec::new()),
+            Some(Joined { fact, conflict, disputes }) => (Cow::Owned(fact), conflict, disputes),
         };
         if known == Some(&fact) {
             return Ok(Merged { merge: Merge::Duplicate, fact, conflict, disputes });

@@ -6,7 +6,7 @@
 use std::ops::ControlFlow;
 
 use plimsoll_domain::id::{ArtifactId, TenantId};
-use plimsoll_domain::projection::{Fact, Repeats, Selection, Signature};
+use plimsoll_domain::projection::{Fact, Projection, Repeats, Selection, Signature};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::record::v2::{FactLocation, StoredHead};
 use plimsoll_wire::record::{v1, v2, v6};
@@ -38,6 +38,8 @@ pub struct Logged {
     pub fact: Fact,
     /// Whether it is a transition that a deletion hides.
     pub is_hidden: bool,
+    /// See [`Projection::supersedes`].
+    pub is_superseded: bool,
     pub repeats: Repeats,
 }
 
@@ -101,7 +103,7 @@ impl Projections {
     /// The repeats that have changed a transition. Of those before the upgrade of the store, this node knows only the ones that it received.
     pub(super) fn repeats_of(&self, tenant: &TenantId, fact: &Fact) -> Result<Repeats, ReadError> {
         let Some(transition) = fact.transition().filter(|_| fact.first != fact.last) else {
-            return Ok(Repeats::default());
+            return Ok(fact.noted_repeats());
         };
         let key = layout::repeats(tenant, &transition.artifact, &transition.id);
         Ok(layout::read_meta(&*self.engine, &key, v6::decode_repeats)?.join(fact.noted_repeats()))
@@ -249,19 +251,23 @@ impl<'a> Collector<'a> {
         if !self.selection.matches(&fact) && !has_selected_repeat && !self.selection.matches_repair_of(&fact) {
             return Ok(());
         }
-        let is_hidden = self.is_hidden(&fact)?;
+        let projection = self.projection_for(&fact)?;
+        let is_hidden = fact.transition().is_some() && projection.hides(fact.place());
+        let is_superseded = projection.supersedes(&fact);
         self.newest = self.newest.max(sequence);
         self.bytes += fact.transition().map_or(0, |transition| transition.text_bytes());
-        self.writes.push(Logged { sequence, fact, is_hidden, repeats });
+        self.writes.push(Logged { sequence, fact, is_hidden, is_superseded, repeats });
         Ok(())
     }
 
-    fn is_hidden(&mut self, fact: &Fact) -> Result<bool, ReadError> {
+    /// The projection of a fact's artifact. Its attributes are decoded only for a transition without a status, which is judged by them.
+    fn projection_for(&mut self, fact: &Fact) -> Result<Projection, ReadError> {
         let key = layout::head(self.tenant, fact.artifact());
-        let Some(row) = self.projections.engine.get(Table::Head, &key)? else { return Ok(false) };
-        let head = v2::scan_head(&row)?.base;
+        let Some(row) = self.projections.engine.get(Table::Head, &key)? else { return Ok(Projection::default()) };
+        let needs_attributes = fact.transition().is_some_and(|transition| transition.status.is_none());
+        let head = if needs_attributes { v2::decode_head(&row)? } else { v2::scan_head(&row)?.base };
         self.newest = self.newest.max(head.sequence);
-        Ok(fact.transition().is_some() && head.projection.hides(fact.place()))
+        Ok(head.projection)
     }
 
     const fn is_full(&self) -> bool {

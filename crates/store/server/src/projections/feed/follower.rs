@@ -283,6 +283,7 @@ impl Follower {
             heartbeat_ms: millis_rounded_up(HEARTBEAT),
             elapsed_ms: millis_rounded_up(self.lag.opened_at.elapsed()),
             freshness: self.lag.freshness(&node),
+            catching_up: self.lag.is_catching_up() || node.is_catching_up,
             staleness_max_ms: millis_rounded_up(node.staleness_max),
             cluster_id: Some(cluster_id(&self.source.app).to_string()),
         };

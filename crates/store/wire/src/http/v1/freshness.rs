@@ -39,6 +39,10 @@ pub struct FeedHeartbeat {
     pub elapsed_ms: u64,
     /// How current a reader is that has applied all events up to this one.
     pub freshness: Freshness,
+    /// Present, and `true`, while the stream is sending the changes that its reader has missed, or the node is fetching those that it has
+    /// missed itself. Unlike the state `catching_up`, it also shows at a node that is stale or cut off.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub catching_up: bool,
     /// The staleness beyond which a reader is not current, in milliseconds. A reader adds the time since this event to `staleness_ms`.
     pub staleness_max_ms: u64,
     /// The id of the node's cluster. It changes with a restore, and when a single node starts on an empty data directory. During an upgrade, a

@@ -66,6 +66,10 @@ pub struct LoggedWrite {
     /// Present, and `true`, if it is a transition that a deletion hides.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub hidden: bool,
+    /// Present, and `true`, if it has lost, as of this response: it is undone or hidden, or another transition gives the status. A transition
+    /// without a status has lost once others give all of its values, and a deletion once the artifact is back or deleted again.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub superseded: bool,
     /// What was done to it later.
     #[serde(flatten)]
     pub amendments: Amendments,
@@ -82,6 +86,12 @@ pub struct Amendments {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub redone: Option<Amendment>,
+    /// The undos that a later undo or redo has replaced, the earliest first. A write keeps its last eight such undos and redos.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub undone_earlier: Vec<Amendment>,
+    /// The same for redos.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub redone_earlier: Vec<Amendment>,
     /// The fields that were erased from it: `title`, `url` or `attribute:NAME`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub erased: BTreeMap<String, Amendment>,
@@ -162,9 +172,9 @@ pub struct WriteSelection {
     /// With `true`, the write must be a deletion.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub deletions: bool,
-    /// With `true`, the write must be a copy that `plimsoll track` has made from the former name of a moved document.
+    /// With `true`, a repair takes the writes of `author` even if several tokens share that name. The log always does.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub copies: bool,
+    pub shared_author: bool,
 }
 
 /// A request to undo or redo writes.
@@ -214,10 +224,13 @@ pub struct RepairStep {
     pub changed: u64,
     /// How many selected writes were already as requested. For an erasure, those are the ones from which a requested field was erased earlier.
     pub unchanged: u64,
+    /// Present, and `true`, if this step has met no selected write. If all steps say so, the selection is probably mistyped.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub none_selected: bool,
     /// In a dry run, the effect on a few artifacts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub examples: Vec<RepairExample>,
-    /// What an undo cannot take back, or where the text of an erasure stays.
+    /// What an undo cannot take back, a redo cannot bring back, or an erasure cannot remove. Several steps may name the same one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub remainders: Vec<Remainder>,
     /// The artifacts that an undo has left without a status. They look deleted, but are purged only if you delete them. Several steps may
@@ -253,7 +266,8 @@ pub struct RepairExample {
 /// The change of one field of an artifact.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct FieldChange {
-    /// `status`, `since`, `title`, `url`, `attribute:NAME`, or `refs` for the number of refs. Without a status, the artifact looks deleted.
+    /// `status`, `since`, `title`, `url`, `attribute:NAME`, `refs` for the number of refs, or `ref` for one of the first ten that
+    /// change. The value of a ref is its URL or `REPOSITORY (pending)`, and a removed ref has none. Without a status, the artifact looks deleted.
     pub field: String,
     /// Its present value. Absent if it has none. An erasure shows no values.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -268,11 +282,12 @@ pub struct FieldChange {
 pub struct Remainder {
     /// The artifact.
     pub artifact_id: String,
-    /// The transition that keeps the effect. Absent for `purged`, for a deletion, and if the id has the text of an erasure.
+    /// The transition that keeps the effect. Absent for `purged` and `hidden`, for a deletion, and if the id has the text of an erasure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub transition_id: Option<String>,
     /// `purged`: the deleted transitions are gone. `repeated_status`: a write that is not selected has repeated the status.
+    /// `copied`: another transition has a copy of a value. `hidden`: a deletion after the undo hides the redone transitions.
     /// `resolved_ref` and `earlier_time`: a selected repeat has changed a transition that is not selected.
     /// `text_in_…`: the text is in a place that cannot be erased. `similar_value`: a value has its words in another letter case or order.
     #[schema(value_type = RemainderReason)]

@@ -192,9 +192,11 @@ async fn a_resumed_stream_says_at_once_when_it_has_caught_up() {
     let began = tokio::time::Instant::now();
     let mut events =
         Events::open(&node, changes().header("last-event-id", "0000000000000007-0000000000000009-0")).await;
-    assert_eq!(events.heartbeat().await.1["freshness"]["state"], "catching_up");
+    let behind = events.heartbeat().await.1;
+    assert_eq!((&behind["freshness"]["state"], &behind["catching_up"]), (&json!("catching_up"), &json!(true)));
     events.change().await;
-    assert_eq!(events.heartbeat().await.1["freshness"]["state"], "current");
+    let caught_up = events.heartbeat().await.1;
+    assert_eq!((&caught_up["freshness"]["state"], caught_up.get("catching_up")), (&json!("current"), None));
     assert_eq!(began.elapsed().as_secs(), 0);
 }
 

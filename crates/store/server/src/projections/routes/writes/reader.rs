@@ -39,7 +39,7 @@ impl Reader {
     }
 
     /// `None` if the reader may not see the write.
-    pub(super) fn item(&self, Logged { fact, is_hidden, repeats, .. }: &Logged) -> Option<LoggedWrite> {
+    pub(super) fn item(&self, Logged { fact, is_hidden, is_superseded, repeats, .. }: &Logged) -> Option<LoggedWrite> {
         if !self.sees_removed && (*is_hidden || fact.live_transition().is_none()) {
             return None;
         }
@@ -61,6 +61,7 @@ impl Reader {
             title: metadata.title.map(String::from),
             url: metadata.url.map(String::from),
             hidden: *is_hidden,
+            superseded: *is_superseded,
             amendments: amendments(fact, repeats, &self.caller),
         })
     }
