@@ -7,6 +7,7 @@ mod dev_repository;
 mod dev_run;
 mod history;
 mod import;
+mod jobs;
 mod lists;
 mod mirror;
 mod operator_slips;

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use clap_complete::Shell;
-use plimsoll_client::{Client, Precondition, RetryPolicy};
+use plimsoll_client::{Client, RetryPolicy};
 use serde_json::json;
 
 use crate::arguments::{
@@ -19,7 +19,7 @@ use crate::failure::Failure;
 use crate::options::Global;
 use crate::printer::{Notices, Printer};
 use crate::projections::{
-    explain, export, history, import, list, mirror, post, read, set, track, undelete, watch, writes,
+    delete, explain, export, history, import, list, mirror, post, read, set, track, undelete, watch, writes,
 };
 use crate::runtime::block_on;
 use crate::validation::{self, ValidationCommand};
@@ -112,7 +112,7 @@ const fn works_across_nodes(command: &DataCommand) -> bool {
 /// As in [`works_across_nodes`], only the commands that follow changes may go from node to node.
 fn client_for_artifacts(request: &ArtifactsRequest, global: &Global, notices: Notices) -> Result<Client, Failure> {
     Ok(match request {
-        ArtifactsRequest::Watch { .. } | ArtifactsRequest::Mirror(_) => global.client(PATIENCE, notices)?,
+        ArtifactsRequest::Watch(_) | ArtifactsRequest::Mirror(_) => global.client(PATIENCE, notices)?,
         ArtifactsRequest::Import(_) => global.client(import::RETRY, notices)?.sticky(),
         _ => global.client(PATIENCE, notices)?.sticky(),
     })
@@ -169,18 +169,9 @@ pub(crate) async fn ask_artifacts(
     match request {
         ArtifactsRequest::Post(post) => post::post(client, post, printer).await,
         ArtifactsRequest::Cursor(cursor) => read::cursor(client, cursor, printer).await,
-        ArtifactsRequest::Watch { prefix, from } => {
-            watch::watch(client, prefix.as_deref().unwrap_or_default(), from.clone(), printer).await
-        }
+        ArtifactsRequest::Watch(arguments) => watch::watch(client, arguments, printer).await,
         ArtifactsRequest::Explain { artifact_id } => explain::explain(client, artifact_id, printer).await,
-        ArtifactsRequest::Delete { artifact_ids, if_match, if_undone, replication } => {
-            let precondition = match if_match {
-                Some(version) => Precondition::Token(version.clone()),
-                None if *if_undone => Precondition::NotProjected,
-                None => Precondition::Always,
-            };
-            post::delete(&client.with_ack(replication.ack), artifact_ids, &precondition, printer).await
-        }
+        ArtifactsRequest::Delete(arguments) => delete::delete(client, arguments, printer).await,
         ArtifactsRequest::Undelete(arguments) => undelete::undelete(client, arguments, printer).await,
         ArtifactsRequest::Writes(command) => writes::run(client, command, printer).await,
         ArtifactsRequest::Mirror(arguments) => mirror::mirror(client, arguments, &global.token(), printer).await,

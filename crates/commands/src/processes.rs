@@ -1,7 +1,8 @@
-//! Keeps a user's command from leaving processes behind, for `validation worker` and `dev run`.
+//! Keeps a user's command from leaving processes behind, for `validation worker`, `artifacts watch` and `dev run`.
 
 mod descendants;
 mod listing;
+mod shutdown;
 
 use std::process::Stdio;
 
@@ -10,6 +11,7 @@ use tokio::process::{Child, Command};
 
 pub(crate) use descendants::Descendants;
 pub(crate) use listing::can_be_subreaper;
+pub(crate) use shutdown::Shutdown;
 
 /// A watchdog is a shell that waits until its standard input closes. The kernel closes it however this process ends.
 const AWAIT_END_OF_PARENT: &str = "trap '' HUP INT TERM; read -r line";

@@ -2,10 +2,11 @@
 
 use clap::Subcommand;
 
-use crate::options::AckArguments;
 use crate::projections::arguments::{CursorArguments, ImportArguments, PostArguments, UndeleteArguments};
+use crate::projections::delete::DeleteArguments;
 use crate::projections::export::ExportArguments;
 use crate::projections::mirror::MirrorArguments;
+use crate::projections::watch::WatchArguments;
 use crate::projections::writes::WritesCommand;
 
 #[derive(Debug, Subcommand)]
@@ -39,7 +40,7 @@ pub(crate) enum ArtifactsRequest {
     #[command(after_help = "\
 Example:
   $ echo '{\"artifact_id\": \"spec-login-flow\", \"transition_id\": \"T-1\",
-           \"status\": \"in_review\", \"produced_refs\": []}' | plimsoll artifacts post -
+           \"status\": \"in_review\"}' | plimsoll artifacts post -
   accepted 2026-04-22T18:04:11.000000001+00:00/00c0ffee00c0ffee/9f86d081884c7d65")]
     Post(PostArguments),
     /// Show the version of an artifact, or wait for a change
@@ -52,22 +53,23 @@ Examples:
   Wait until a transition that was posted at another node is visible here:
     $ plimsoll artifacts cursor spec-login-flow --contains T-1 --wait 30")]
     Cursor(CursorArguments),
-    /// Follow changes as they happen
+    /// Follow changes, or run a command when an artifact gets a status
     ///
-    /// Each line shows a change's position, artifact, version, status and attributes, or "retired" if it was deleted. After a lost
-    /// connection, the command resumes on any member without a gap, but may repeat a change.
+    /// With at most --prefix and --from, each line shows a change's position, artifact, version, status and attributes, or "retired" if it
+    /// was deleted. After a lost connection, the command resumes on any member without a gap, but may repeat a change.
+    ///
+    /// Any other filter, --state, --existing or a command makes it a job. A job runs the command, or else prints a line, when an artifact
+    /// enters the selection. It does not do so for a repeat of the status, or for a write that has lost or was undone. A command that
+    /// fails is retried for as long as the artifact is selected.
+    ///
+    /// The command gets the artifact as JSON on standard input, and the variables `PLIMSOLL_ARTIFACT_ID`, `PLIMSOLL_STATUS`,
+    /// `PLIMSOLL_RUN_KEY` and `PLIMSOLL_FRESHNESS`. A crash can repeat a run, which then has the same key.
     #[command(after_help = "\
 Examples:
   $ plimsoll artifacts watch --prefix docs/decisions/
-  $ plimsoll --output json artifacts watch | jq -r .artifact_id")]
-    Watch {
-        /// Only artifacts whose id begins with exactly this text, such as `docs/decisions/`.
-        #[arg(long, value_name = "TEXT")]
-        prefix: Option<String>,
-        /// Resume after this position, printed by an earlier `watch` with the same prefix on any member.
-        #[arg(long, value_name = "POSITION")]
-        from: Option<String>,
-    },
+  $ plimsoll artifacts watch --status approved --prefix specs/ --state approved.state -- ./create-tickets.sh
+  $ plimsoll artifacts watch --group failed --state failed.state --once -- ./send-message.sh")]
+    Watch(Box<WatchArguments>),
     /// Explain why an artifact has its status and refs
     ///
     /// Shows the transition that decided the status, each attribute and each ref on this node, the conflicts that were resolved, and the members that
@@ -80,31 +82,24 @@ Example:
         #[arg(value_name = "ARTIFACT_ID")]
         artifact_id: String,
     },
-    /// Delete artifacts
+    /// Delete artifacts, by id or with the filters of `list`
     ///
     /// You can undo this with `plimsoll artifacts undelete` until the transitions are purged. A later transition also recreates the
-    /// artifact, without its refs. If the response is lost, the command does not retry, because that could delete a newer status. Check the
-    /// artifact before you retry.
+    /// artifact, without its refs. You can also delete an artifact whose statuses are all undone, so that it is purged.
     ///
-    /// You can also delete an artifact whose statuses are all undone, so that it is purged.
+    /// With ids, the command does not retry if a response is lost, because that could delete a newer status. Check the artifact before you
+    /// retry.
+    ///
+    /// With filters, it shows what it would delete, asks first, and prints the command that reverses it. It spares an artifact that changes
+    /// meanwhile, and is safe to repeat. It exits with 5 if nothing matches. Without --force, it also exits with 5 if a filter looks like a
+    /// mistake, and with 3 if the node is not current.
     #[command(after_help = "\
 Examples:
   $ plimsoll artifacts delete spec-login-flow
   $ plimsoll artifacts delete spec-login-flow --if-match \"$VERSION\"
-  $ plimsoll artifacts delete spec-login-flow --ack regions=2")]
-    Delete {
-        /// The artifacts. The command stops at the first failure, but continues after an artifact that is deleted already.
-        #[arg(value_name = "ARTIFACT_ID", required = true)]
-        artifact_ids: Vec<String>,
-        /// Delete the artifact only if it still has this version on the node. This makes a retry safe.
-        #[arg(long, value_name = "VERSION")]
-        if_match: Option<String>,
-        /// Delete only artifacts whose statuses are all undone. Those that have a status again are skipped.
-        #[arg(long, conflicts_with = "if_match")]
-        if_undone: bool,
-        #[command(flatten)]
-        replication: AckArguments,
-    },
+  $ plimsoll artifacts delete spec-login-flow --ack regions=2
+  $ plimsoll artifacts delete --prefix builds/ --group done --older-than 90d")]
+    Delete(DeleteArguments),
     /// Restore deleted artifacts with their values, refs and history
     ///
     /// This undoes the deletions that hide an artifact. It works until the artifact is purged, 14 days after the delete (twice the setting

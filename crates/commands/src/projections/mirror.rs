@@ -25,9 +25,9 @@ use serde_json::json;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use self::database::{Database, Found, State};
-use self::origin::{Access, Candidate, Versions, has_gap};
+use self::origin::{Access, Candidate, Versions};
 use self::scrubbing::Scrubber;
-use super::staleness::{self, FeedWarnings};
+use super::staleness::{self, FeedWarnings, has_gap};
 use crate::failure::Failure;
 use crate::options::Token;
 use crate::printer::{Lines, Printer};

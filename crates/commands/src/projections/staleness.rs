@@ -4,7 +4,8 @@ use std::pin::pin;
 use std::time::Duration;
 
 use plimsoll_client::wire::http::v1::{Freshness, FreshnessState};
-use plimsoll_client::{ChangeEvent, Changes, Client, Error, FeedStatus, FeedUpdate, FreshnessTracker};
+use plimsoll_client::wire::problem::Kind;
+use plimsoll_client::{Cause, ChangeEvent, Changes, Client, Error, FeedStatus, FeedUpdate, FreshnessTracker};
 use serde_json::json;
 use tokio::time::{Instant, timeout, timeout_at};
 
@@ -50,6 +51,16 @@ pub(super) fn fail_if_stale(freshness: Option<Freshness>, result: &str, printer:
     Err(Failure::Passing { detail: format!("{result}, because the node is stale") })
 }
 
+/// Whether changes were missed.
+pub(super) fn has_gap(error: &Error) -> bool {
+    // A node that was rolled back to an earlier release may not be able to read the position.
+    let is_unreadable = error.problem().is_some_and(|problem| {
+        problem.known_kind() == Some(Kind::BadRequest)
+            && matches!(problem.field.as_deref(), Some("last-event-id" | "position"))
+    });
+    is_unreadable || error.kind() == Some(Kind::PositionGone) || matches!(error.cause(), Cause::FeedMoved { .. })
+}
+
 /// Reads the change feed for a long-running command, and reports each change of its state once.
 pub(super) struct FeedWarnings {
     notices: Notices,
@@ -79,6 +90,14 @@ impl FeedWarnings {
                 return Ok(event);
             }
         }
+    }
+
+    /// [`Changes::step`], with warnings. Cancelling loses nothing.
+    pub(super) async fn step(&mut self, changes: &mut Changes) -> Result<Option<ChangeEvent>, Error> {
+        self.note(changes.status());
+        let event = self.wait_for(changes.step()).await?;
+        self.note(changes.status());
+        Ok(event)
     }
 
     /// Waits for reads between two steps of the feed, and warns if they take long. The feed cannot tell, as it is not read meanwhile.

@@ -12,7 +12,6 @@ mod outage;
 mod output;
 mod process_group;
 mod project_results;
-mod shutdown;
 mod work_tree;
 
 use std::fs::File;
@@ -27,11 +26,11 @@ use serde_json::json;
 use tokio::time::{sleep, timeout};
 
 use self::attempt::{Attempt, Ending};
-use self::shutdown::Shutdown;
 use self::work_tree::WorkTree;
 use super::arguments::WorkerArguments;
 use crate::failure::Failure;
 use crate::printer::Printer;
+use crate::processes::Shutdown;
 
 /// The long poll of a take. With the client's timeout it is half the default lease, so a grant whose response is lost is found in time.
 const TAKE_WAIT: Duration = Duration::from_secs(20);

@@ -5,11 +5,12 @@
 //! decides.
 
 use plimsoll_client::wire::problem::Kind;
-use plimsoll_client::{Cause, Changes, ChangesQuery, Client, Error, ListQuery, PageQuery};
+use plimsoll_client::{Changes, ChangesQuery, Client, ListQuery, PageQuery};
 
 use super::database::Database;
 use crate::failure::Failure;
 use crate::options::Token;
+use crate::projections::staleness::has_gap;
 
 /// The context of the digest by which a file of release 0.1 names its token.
 const READER_CONTEXT: &str = "plimsoll mirror 2026-12-22 reader of a file";
@@ -153,16 +154,6 @@ impl Candidate<'_> {
             Err(error) => Err(Failure::request("list the artifacts")(error)),
         }
     }
-}
-
-/// Whether changes were missed.
-pub(super) fn has_gap(error: &Error) -> bool {
-    // A node that was rolled back to an earlier release may not be able to read the position.
-    let is_unreadable = error.problem().is_some_and(|problem| {
-        problem.known_kind() == Some(Kind::BadRequest)
-            && matches!(problem.field.as_deref(), Some("last-event-id" | "position"))
-    });
-    is_unreadable || error.kind() == Some(Kind::PositionGone) || matches!(error.cause(), Cause::FeedMoved { .. })
 }
 
 fn refusal(database: &Database, statuses: &str) -> Failure {
