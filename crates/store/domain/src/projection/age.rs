@@ -157,7 +157,7 @@ impl<H: History> Statuses<'_, H> {
         };
         let (start, is_same) = (winner.start(), winner.status == *status);
         if added.place < start.place {
-            if is_same && start.posted_since.is_none() && self.next_after(added.place)? == Some(start) {
+            if is_same && start.posted_since.is_none() && self.is_just_before(added.place, start)? {
                 self.begin_at(added);
             }
         } else if is_same {
@@ -183,7 +183,7 @@ impl<H: History> Statuses<'_, H> {
             removed.posted_since.is_some()
         } else {
             let may_bound = removed.place < start.place && start.posted_since.is_none() && winner.status != *status;
-            may_bound && self.next_after(removed.place)? == Some(start)
+            may_bound && self.is_just_before(removed.place, start)?
         };
         match self.winner.as_mut().filter(|_| has_bounded_run) {
             Some(winner) => winner.extend_run(self.history.between(self.floor, Some(removed.place))),
@@ -224,6 +224,14 @@ impl<H: History> Statuses<'_, H> {
             self.begin_at(next);
         }
         Ok(())
+    }
+
+    /// Whether no status counts between a place and the start of the run.
+    fn is_just_before(&mut self, place: Place, start: RunStart) -> Result<bool, H::Error> {
+        // The fact before the run is usually a status, and one of the latest facts, which are the quickest to find.
+        let last = self.history.between(Some(place), Some(start.place)).next().transpose()?;
+        let counts = |fact: &Fact| status_of(fact).is_some() && Some(fact.place()) != self.replaced;
+        Ok(!last.as_ref().is_some_and(counts) && self.next_after(place)? == Some(start))
     }
 
     /// The first status after a place.

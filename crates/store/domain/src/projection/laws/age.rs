@@ -191,7 +191,7 @@ fn reads_of(steps: &[Step]) -> usize {
     for fact in versions(steps) {
         let state = (&mut RefRows::default(), &mut Mentions::default(), &mut gap);
         let Ok(merged) = projection.merge(state, history.facts.get(&fact.place()), &fact, &history);
-        history.facts.insert(fact.place(), merged.fact);
+        history.facts.insert(fact.place(), merged.fact.into_owned());
     }
     history.reads.get()
 }
