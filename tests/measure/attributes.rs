@@ -2,12 +2,10 @@
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpStream;
-use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use plimsoll_tests::cli;
-use plimsoll_tests::node::{Node, Start, TOKEN};
+use plimsoll_tests::node::{Start, TOKEN};
 
 use crate::table::{Table, digits};
 use crate::{median, rotating_rounds};
@@ -16,7 +14,6 @@ const ROUNDS: usize = 15;
 const CONNECTIONS: u32 = 64;
 const POSTING_TIME: Duration = Duration::from_secs(1);
 const POSTED_ARTIFACTS: u32 = 1_000;
-const SCANNED_ARTIFACTS: u32 = 100_000;
 
 #[derive(Clone, Copy)]
 enum Attributes {
@@ -44,11 +41,6 @@ impl Attributes {
 }
 
 pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
-    posts(table)?;
-    filters(table)
-}
-
-fn posts(table: &mut Table) -> Result<(), String> {
     let runs = [Attributes::None, Attributes::None, Attributes::Five];
     let rounds = rotating_rounds(ROUNDS, &runs, |attributes| posts_per_second(*attributes))?;
     let ratio = |column: usize| median(rounds.iter().map(|rates| rates[column] / rates[0]).collect());
@@ -95,66 +87,4 @@ fn post_until(address: &str, client: u32, attributes: Attributes, end: Instant) 
         count += 1;
     }
     count
-}
-
-fn filters(table: &mut Table) -> Result<(), String> {
-    let folder = tempfile::tempdir().map_err(|error| error.to_string())?;
-    let plain = filled(&folder.path().join("plain"), Attributes::None)?;
-    let rich = filled(&folder.path().join("rich"), Attributes::Five)?;
-    let reads = [
-        (&plain, "/status-groups"),
-        (&plain, "/status-groups"),
-        (&rich, "/status-groups?attribute=owner=user-7"),
-        (&rich, "/projections?order=since&attribute=labels=api&attribute=team=search"),
-        (&rich, "/projections?order=since&attribute=labels=api&attribute=team=search"),
-        (&rich, "/projections?order=since&except_attribute=owner=user-7&except_group=removed"),
-        (&rich, "/projections?order=since&any_attribute=owner=user-7&any_attribute=owner=user-8"),
-        (&rich, "/status-groups?except_attribute=owner=user-7&without_attribute=unused"),
-        (&rich, "/projections?order=since&any_attribute=owner=user-7&any_attribute=owner=nobody"),
-        (&rich, "/attribute-values?name=owner"),
-        (&rich, "/projections?order=-attribute:owner"),
-        (&rich, "/projections?order=attribute:unused"),
-    ];
-    let mut number = SCANNED_ARTIFACTS;
-    let mut time = |(node, path): (&Node, &str)| {
-        // A write keeps the node from sharing its last scan.
-        number += 1;
-        assert_eq!(node.post_batch(&Attributes::None.transition(0, number)).status, 200);
-        let began = Instant::now();
-        let answer = node.get(path);
-        let took = began.elapsed();
-        assert!(answer.json()["items"][0].is_object(), "{answer:?}");
-        took.as_secs_f64()
-    };
-    let rounds = Vec::from_iter((0..ROUNDS).map(|_| reads.map(&mut time)));
-    let ratio = |column: usize| median(rounds.iter().map(|times| times[column] / times[0]).collect());
-    table.row(
-        "the baseline counts 100,000 artifacts, ms",
-        digits(1e3 * median(rounds.iter().map(|times| times[0]).collect())),
-    );
-    table.row("control: the same again, against that", digits(ratio(1)));
-    table.at_most("with five attributes each: the counts of one owner, against that", 2.0, ratio(2), "");
-    table.at_most("a list by age with two filters that all match, against that", 2.0, ratio(3), "");
-    let to_filter = |column: usize| median(rounds.iter().map(|times| times[column] / times[3]).collect());
-    table.row("control: that list again, against that list", digits(to_filter(4)));
-    let new_reads = [
-        "a list without one owner",
-        "a list of any of two owners",
-        "counts with a warning about a name",
-        "a list with a value that no artifact has",
-        "the counts of all owners",
-        "a list by owner",
-        "a list by a name that no artifact has",
-    ];
-    for (name, column) in new_reads.into_iter().zip(5..) {
-        table.at_most(&format!("{name}, against that list"), 2.0, to_filter(column), "");
-    }
-    Ok(())
-}
-
-fn filled(data: &Path, attributes: Attributes) -> Result<Node, String> {
-    let node = Start::on(data).start()?;
-    let lines = Vec::from_iter((0..SCANNED_ARTIFACTS).map(|number| attributes.transition(number, number)));
-    let run = cli::run_with(&node.url, &["artifacts", "import", "-"], &lines.join("\n"));
-    if run.code == 0 { Ok(node) } else { Err(run.remarks) }
 }

@@ -13,6 +13,7 @@ mod calibration;
 mod console;
 mod copies;
 mod cursors;
+mod deleting;
 mod distance;
 mod fleet;
 mod floor;
@@ -20,9 +21,11 @@ mod footprint;
 mod healing;
 mod joining;
 mod ledger;
+mod lists;
 mod load;
 mod packages;
 mod pages;
+mod postgres;
 mod process;
 mod projects;
 mod purging;
@@ -58,7 +61,7 @@ const ALL: &str = "all";
 const HOW_TO_COMPARE: &str =
     "To check for regressions, set PLIMSOLL_TEST_OLD_BINARY to the program of the previous release.";
 
-const MEASURES: [Measure; 32] = [
+const MEASURES: [Measure; 35] = [
     ("writes", "posts, batches and a join, beside the previous release", writes::measure),
     ("copies", "posts that wait for a second copy, beside those that do not", copies::measure),
     ("distance", "round trips of each job with 200 ms between regions, beside etcd", distance::measure),
@@ -73,9 +76,12 @@ const MEASURES: [Measure; 32] = [
         "cursors and feeds with tokens that are limited to prefixes, beside unlimited ones",
         pages::teams::measure,
     ),
-    ("attributes", "posts and filters with attributes, beside posts and counts without them", attributes::measure),
+    ("attributes", "posts with attributes, beside posts without them", attributes::measure),
+    ("lists", "ten lists and counts beside PostgreSQL, the memory of their index, and whole lists", lists::measure),
+    ("list-posts", "posts when nobody lists, and beside a hundred lists a second", lists::posts::measure),
     ("repairs", "the log, an undo and the past with a million transitions", repairs::measure),
     ("repair-growth", "an undo, a redo and an erasure of ten times the writes, at two members", repair_growth::measure),
+    ("deleting", "deleting 5,000 artifacts by filter, beside importing them", deleting::measure),
     ("footprint", "the memory and disk of each engine", footprint::measure),
     ("visible", "how long a write takes to be read elsewhere", visible::measure),
     ("posts", "posts at one node of three, and at one alone", visible::posts),
