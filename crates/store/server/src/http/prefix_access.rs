@@ -1,4 +1,5 @@
-//! The one place that checks prefixes. Every read of artifacts has a [`Reader`], and every post a [`Poster`].
+//! The one place that checks prefixes. Every read of artifacts has a [`Reader`], every post a [`Poster`], and every deletion
+//! or repair a [`Repairer`].
 //!
 //! A route about one artifact refuses an id outside the prefixes, whether or not the artifact exists. A list passes [`Reader::readable`] to
 //! the store, which looks at no other rows.
@@ -8,7 +9,7 @@ use std::fmt::Display;
 use http::{HeaderValue, header};
 use plimsoll_domain::id::{ArtifactId, Author, TenantId};
 use plimsoll_domain::prefixes::{PREFIXES_MAX, PrefixLimits, Prefixes, ends_with_separator};
-use plimsoll_domain::projection::{IdScope, Limits, Submission};
+use plimsoll_domain::projection::{IdScope, Limits, Selection, Submission};
 use plimsoll_wire::problem::Kind;
 use thiserror::Error;
 
@@ -32,6 +33,11 @@ impl Reader {
         if self.readable.covers(artifact.as_str()) { Ok(()) } else { Err(self.refusal("")) }
     }
 
+    /// Refuses a prefix below which the caller can read nothing, because an empty result would look as if nothing were there.
+    pub fn check_prefix(&self, prefix: &str) -> Result<(), ApiError> {
+        if self.readable.below(prefix).is_empty() { Err(self.refusal("")) } else { Ok(()) }
+    }
+
     /// For a route that cannot leave out the other artifacts. `advice` follows the refusal.
     pub fn into_unlimited(self, advice: &str) -> Result<Caller, ApiError> {
         if self.readable.is_all() { Ok(self.caller) } else { Err(self.refusal(advice)) }
@@ -53,7 +59,7 @@ pub(crate) struct Poster {
     pub(crate) tenant: TenantId,
     pub(crate) author: Author,
     limits: PrefixLimits,
-    note_on_rules: &'static str,
+    note_on_rules: String,
 }
 
 impl From<Grant> for Poster {
@@ -78,6 +84,62 @@ impl Poster {
             return Err(ApiError::new(Kind::Forbidden, detail).in_field("exceed_limits"));
         }
         Ok(Submission { id_scope: IdScope::Artifact, ..submission })
+    }
+}
+
+/// A caller who may delete, undelete, undo and redo, and in which artifacts.
+pub(crate) struct Repairer {
+    pub(crate) tenant: TenantId,
+    pub(crate) author: Author,
+    repairable: Prefixes,
+    readable: Prefixes,
+    note_on_rules: String,
+}
+
+impl From<Grant> for Repairer {
+    fn from(grant: Grant) -> Self {
+        let (repairable, readable, note_on_rules) = (grant.repairable(), grant.readable(), grant.note_on_rules());
+        Self { tenant: grant.tenant, author: grant.actor.into(), repairable, readable, note_on_rules }
+    }
+}
+
+impl Repairer {
+    /// The same for an erasure. That needs the scope `admin`, which has no prefixes.
+    pub(crate) fn for_erasure(self) -> Self {
+        Self { repairable: Prefixes::ALL, ..self }
+    }
+
+    /// Refuses an artifact outside the prefixes, whether or not it exists.
+    pub(crate) fn check(&self, artifact: &ArtifactId) -> Result<(), ApiError> {
+        if self.repairable.covers(artifact.as_str()) { Ok(()) } else { Err(self.refusal()) }
+    }
+
+    /// Limits a selection to the prefixes. One that lies wholly outside them is refused, because "no write matches" would mislead.
+    pub(crate) fn confine(&self, selection: Selection) -> Result<Selection, ApiError> {
+        if let Some(artifact) = &selection.artifact {
+            self.check(artifact).map_err(|error| error.in_field("selection.artifact_id"))?;
+        }
+        if self.repairable.below(&selection.prefix).is_empty() {
+            return Err(self.refusal().in_field("selection.prefix"));
+        }
+        Ok(Selection { within: self.repairable.clone(), ..selection })
+    }
+
+    pub(crate) fn can_read(&self, artifact: &ArtifactId) -> bool {
+        self.readable.covers(artifact.as_str())
+    }
+
+    /// Whether it can read every artifact that it can repair.
+    pub(crate) fn can_read_all(&self) -> bool {
+        match self.repairable.listed() {
+            Some(prefixes) => prefixes.iter().all(|prefix| self.can_read(prefix)),
+            None => self.readable.is_all(),
+        }
+    }
+
+    fn refusal(&self) -> ApiError {
+        let artifacts = describe(&self.repairable);
+        ApiError::new(Kind::Forbidden, format!("the token can delete and repair {artifacts}{}", self.note_on_rules))
     }
 }
 
@@ -145,8 +207,8 @@ impl PrefixLists<String> {
 
     fn check_write(&self, scopes: Scopes) -> Result<(), String> {
         let Some(write) = &self.write else { return Ok(()) };
-        if !scopes.allow(Need::POST_TRANSITIONS) {
-            return Err("needs the scope projections:write".to_owned());
+        if !scopes.allow(Need::CHANGE_PROJECTIONS) {
+            return Err("needs the scope projections:write or projections:repair".to_owned());
         }
         let Some(both) = &self.both else { return Ok(()) };
         match write.iter().find(|prefix| !both.iter().any(|readable| prefix.starts_with(readable))) {
@@ -175,7 +237,7 @@ fn parse_list<Prefix, Rule: Display>(
     parse: impl Fn(&str) -> Result<Prefix, Rule>,
 ) -> Result<Vec<Prefix>, String> {
     if !scopes.can_be_limited() {
-        return Err("can limit only the scopes projections:read and projections:write".to_owned());
+        return Err("can limit only the scopes projections:read, projections:write and projections:repair".to_owned());
     }
     if !(1..=PREFIXES_MAX).contains(&texts.len()) {
         return Err(format!("must have 1 to {PREFIXES_MAX} prefixes, and has {}", texts.len()));

@@ -70,6 +70,7 @@ pub(super) async fn get_changes(
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     let prefix = prefix.unwrap_or_default();
+    reader.check_prefix(&prefix)?;
     let binding = Binding::of(&reader, &prefix);
     let Reader { caller, readable } = reader;
     let progress = match position(&headers, &resumption)? {

@@ -43,8 +43,6 @@ parameters! {
         transition_id: Option<TransitionId> = TransitionId::parse,
         /// With `true`, only deletions.
         deletions: Option<bool> = true_or_false,
-        /// With `true`, only the copies that `plimsoll track` has made from the former names of moved documents.
-        copies: Option<bool> = true_or_false,
     }
 }
 
@@ -52,6 +50,7 @@ pub(super) fn from_query(filters: Filters, reader: &Reader) -> Result<Selection,
     if let Some(artifact) = &filters.artifact_id {
         reader.check(artifact)?;
     }
+    reader.check_prefix(filters.prefix.as_deref().unwrap_or_default())?;
     let selection = Selection {
         author: filters.author,
         since: filters.since,
@@ -62,7 +61,7 @@ pub(super) fn from_query(filters: Filters, reader: &Reader) -> Result<Selection,
         artifact: filters.artifact_id,
         transition: filters.transition_id,
         is_only_deletions: filters.deletions == Some(true),
-        is_only_copies: filters.copies == Some(true),
+        is_only_copies: false,
         includes_remainders: false,
     };
     if has_reversed_times(&selection) {
@@ -86,7 +85,7 @@ pub(super) fn from_body(body: &WriteSelection) -> Result<Selection, ApiError> {
         artifact: field("artifact_id", body.artifact_id.as_deref(), ArtifactId::parse)?,
         transition: field("transition_id", body.transition_id.as_deref(), TransitionId::parse)?,
         is_only_deletions: body.deletions,
-        is_only_copies: body.copies,
+        is_only_copies: false,
         includes_remainders: false,
     };
     if has_reversed_times(&selection) {
