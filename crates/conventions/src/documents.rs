@@ -24,6 +24,7 @@ mod format;
 mod header;
 mod header_lines;
 mod header_rows;
+mod html_tables;
 mod languages;
 mod lists;
 mod markup;
@@ -90,7 +91,8 @@ impl Document {
     /// Also reads these fields of its header.
     pub fn read_with_attributes(bytes: &[u8], format: Format, field: &Field, wanted: &WantedFields) -> Self {
         let Text { text, has_replaced_bytes } = text::decode(bytes);
-        let parts = Parts::of(&text, format);
+        let plain = text::with_common_markup(&text, format);
+        let parts = Parts::of(&plain, format);
         let labels = field.labels_in(&text);
         let declared = || labels.iter().find_map(|label| parts.declared_status(label));
         let status = match &parts.tasks {
@@ -107,7 +109,7 @@ impl Document {
         let successor =
             status.as_ref().and_then(|status| supersession::instead_of(status, &header, &parts.prose, &labels));
         let status = successor.or(status).and_then(|status| Status::parse(cut(&status, Status::BYTES_MAX)).ok());
-        let title = title::find(&parts.data, &parts.prose);
+        let title = title::find(&parts.data, &parts.prose, format);
         let title = title.and_then(|title| Title::parse(cut(&title, Title::BYTES_MAX)).ok());
         let fingerprint = Fingerprint::of(&text, &header, title.as_ref(), &labels);
         Self {
@@ -132,7 +134,8 @@ impl Document {
     /// The names of the fields that have values in the header of a file.
     pub fn field_names(bytes: &[u8], format: Format, field: &Field) -> Vec<AttributeName> {
         let text = text::decode(bytes).text;
-        let mut header = header::read(&Parts::of(&text, format), format, &field.labels_in(&text));
+        let plain = text::with_common_markup(&text, format);
+        let mut header = header::read(&Parts::of(&plain, format), format, &field.labels_in(&text));
         header.retain(|_, value| *value != Written::Empty);
         header.keys().filter_map(|name| AttributeName::parse(name).ok()).collect()
     }

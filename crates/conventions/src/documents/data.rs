@@ -48,7 +48,7 @@ pub(super) fn least_nested<'a>(entries: &'a [Entry], field: &Field) -> Option<&'
 pub(super) fn nested_status(entries: &[Entry], field: &Field) -> Option<String> {
     let entry = least_nested(entries, field)?;
     let is_schema = entries.iter().any(|entry| entry.depth == 0 && vocabulary::has(SCHEMA_KEYS, &entry.key));
-    let status = wording::declared_status(&entry.status()?)?;
+    let status = wording::declared_status(&entry.status()?).filter(|status| !wording::is_sentence(status))?;
     (entry.depth <= 1 || (wording::is_known_status(&status) && !is_schema)).then_some(status)
 }
 

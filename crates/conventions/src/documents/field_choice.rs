@@ -33,7 +33,8 @@ struct Values {
 impl FieldSurvey {
     pub fn add(&mut self, bytes: &[u8], format: Format) {
         let text = text::decode(bytes).text;
-        let parts = Parts::of(&text, format);
+        let plain = text::with_common_markup(&text, format);
+        let parts = Parts::of(&plain, format);
         self.documents += 1;
         self.with_status += usize::from(parts.status(&Field::status().labels_in(&text)).is_some());
         let own = || parts.data.iter().filter(|entry| entry.depth == 0);

@@ -116,7 +116,8 @@ pub(super) fn status_in_header(header: &[&str], field: &Field) -> Option<String>
     let follows_another = |index: usize| Found::at(header[index], &[]).is_some_and(|first| !field.is(first.name));
     let candidates = named(header, field).into_iter();
     let (_, found) = candidates.min_by_key(|(index, found)| (follows_another(*index), found.indent))?;
-    found.status().filter(|status| !found.name.contains('`') || wording::is_known_status(status))
+    let status = found.declared_status().filter(|value| neighbours::is_meant_as_status(value, header));
+    status.filter(|status| !found.name.contains('`') || wording::is_known_status(status))
 }
 
 impl<'a> Found<'a> {
@@ -146,7 +147,12 @@ impl<'a> Found<'a> {
         Some(self)
     }
 
+    /// Outside the header, a sentence is no status.
     pub(super) fn status(&self) -> Option<String> {
+        self.declared_status().filter(|status| !wording::is_sentence(status))
+    }
+
+    fn declared_status(&self) -> Option<String> {
         let value = words(neighbours::split_value(&self.value()).0);
         // `Status: Status: Accepted`.
         let status = value.strip_prefix(&format!("{}: ", words(self.name))).unwrap_or(&value);

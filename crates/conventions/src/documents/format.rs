@@ -3,8 +3,9 @@
 /// The syntax of a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Format {
-    /// Markdown, reStructuredText, or anything else.
+    /// Markdown, or anything that has no format of its own.
     Text,
+    ReStructuredText,
     /// Markdown in a file `tasks.md`.
     TaskList,
     AsciiDoc,
@@ -23,6 +24,7 @@ impl Format {
         let extension = path.rsplit(|byte| *byte == b'.').next().unwrap_or_default();
         match extension.to_ascii_lowercase().as_slice() {
             b"adoc" | b"asciidoc" | b"asc" => Self::AsciiDoc,
+            b"rst" | b"rest" => Self::ReStructuredText,
             b"yaml" | b"yml" => Self::Yaml,
             b"toml" => Self::Toml,
             b"json" => Self::Json,

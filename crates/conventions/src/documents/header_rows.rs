@@ -2,9 +2,9 @@
 
 use super::header_lines::{field_at, prose_value};
 use super::languages::is_status_label;
-use super::markup::{LINE_BYTES_MAX, words};
+use super::markup::words;
 use super::outline::indent;
-use super::tables::{describes_data, is_column, is_head};
+use super::tables::{self, describes_data, is_column, is_head};
 use super::written::Written;
 use super::{neighbours, wording};
 
@@ -14,7 +14,6 @@ type Row = Vec<String>;
 pub(super) fn fields(header: &[&str]) -> Vec<(String, Written)> {
     let mut rows: Vec<Row> = header.split(|line| !is_row(line)).flat_map(pipe_table).collect();
     rows.extend(list_table(header));
-    rows.extend(html_table(header));
     let mut fields: Vec<(String, String)> = Vec::new();
     for row in rows {
         let [label, value, ..] = &row[..] else { continue };
@@ -66,20 +65,12 @@ fn pipe_table(lines: &[&str]) -> Vec<Row> {
     body
 }
 
-/// At least one. `\|` is a bar within a cell.
+/// At least one.
 fn cells(line: &str) -> Row {
     if is_continued_row(line) {
         return vec![String::new(), line.trim_matches([':', ' ']).replace("\\:", ":")];
     }
-    let line = line.trim();
-    let mut row = Row::new();
-    for piece in line.strip_prefix('|').unwrap_or(line).split('|') {
-        match row.last_mut().filter(|cell| cell.ends_with('\\')) {
-            Some(cell) => cell.replace_range(cell.len() - 1.., &format!("|{piece}")),
-            None => row.push(piece.to_owned()),
-        }
-    }
-    row.iter().map(|cell| cell.trim().to_owned()).collect()
+    tables::cells(line).into_iter().map(|cell| cell.replace("\\|", "|")).collect()
 }
 
 /// A `list-table` of reStructuredText.
@@ -92,14 +83,4 @@ fn list_table(lines: &[&str]) -> Vec<Row> {
         Some(vec![label.to_owned(), text.join("\n")])
     };
     (0..lines.len()).filter_map(row_at).collect()
-}
-
-fn html_table(lines: &[&str]) -> Vec<Row> {
-    let html = lines.join("\n").replace("<th", "<td").replace("</th", "</td");
-    let cell = |cell: &str| {
-        let inside = cell.split_once('>')?.1.split_once("</td")?.0;
-        // `words` would cut a long text.
-        Some(if inside.len() > LINE_BYTES_MAX { inside.to_owned() } else { words(inside) })
-    };
-    html.split("<tr").skip(1).map(|row| row.split("<td").skip(1).filter_map(cell).collect()).collect()
 }

@@ -20,7 +20,8 @@ const DROPPED: [(&str, &str); 10] = [
     (":del:`", "`"),
 ];
 
-const ENTITIES: [(&str, char); 5] = [("&amp;", '&'), ("&lt;", '<'), ("&gt;", '>'), ("&quot;", '"'), ("&nbsp;", ' ')];
+const ENTITIES: [(&str, char); 6] =
+    [("&#39;", '\''), ("&amp;", '&'), ("&lt;", '<'), ("&gt;", '>'), ("&quot;", '"'), ("&nbsp;", ' ')];
 
 /// Opening and closing.
 const QUOTES: [(char, char); 5] = [('"', '"'), ('\'', '\''), ('“', '”'), ('‘', '’'), ('„', '“')];

@@ -6,7 +6,7 @@ use super::vocabulary::{self, Opening, has, lower_words};
 use super::wording;
 
 /// The fields that documents have beside their status.
-const DOCUMENT_FIELDS: &str = "author,authors,created,date,deciders,decision date,decision makers,last modified,last updated,owner,\
+const DOCUMENT_FIELDS: &str = "author,author s,authors,created,date,deciders,decision date,decision makers,last modified,last updated,owner,\
     owners,priority,reviewer,reviewers,supersedes,tags,updated,version,auteur,autor,datum,fecha,автор,дата,作成日,作者,日付,日期";
 
 /// After one of these, any name with a colon begins another field.
@@ -105,14 +105,22 @@ pub(super) fn is_among_document_fields(lines: &[&str], index: usize) -> bool {
     pairs_around(lines, index).iter().any(|(name, _)| is_document_field(name))
 }
 
+/// Whether a value in a header is a status. A sentence is one too, unless it may explain a field and the header has no author or date.
+pub(super) fn is_meant_as_status(value: &str, header: &[&str]) -> bool {
+    let has_document_field =
+        || header.iter().filter_map(|line| pair_in(line)).any(|(name, _)| is_document_field(&name));
+    !wording::is_sentence(value) || !wording::may_explain_a_field(value) || has_document_field()
+}
+
 /// The names and values of the other fields or rows in the paragraph of a line.
 fn pairs_around(lines: &[&str], index: usize) -> Vec<(String, String)> {
     let has_text = |line: &&&str| !line.trim().is_empty();
     let above = lines[..index].iter().rev().take(LINES_MAX).take_while(has_text);
     let below = lines[index + 1..].iter().take(LINES_MAX).take_while(has_text);
-    let pair = |line: &&str| {
-        let (name, value) = without_bullets(line).trim_start_matches(['|', ':']).split_once([':', '：', '|'])?;
-        Some((words(name), words(value)))
-    };
-    above.chain(below).filter_map(pair).collect()
+    above.chain(below).filter_map(|line| pair_in(line)).collect()
+}
+
+fn pair_in(line: &str) -> Option<(String, String)> {
+    let (name, value) = without_bullets(line).trim_start_matches(['|', ':']).split_once([':', '：', '|'])?;
+    Some((words(name), words(value)))
 }

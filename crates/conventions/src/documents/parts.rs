@@ -20,7 +20,9 @@ impl<'a> Parts<'a> {
     pub(super) fn of(text: &'a str, format: Format) -> Self {
         let lines: Vec<&str> = text.lines().collect();
         let (data, prose) = match format {
-            Format::Text | Format::TaskList | Format::AsciiDoc => data::split_front_matter(&lines),
+            Format::Text | Format::ReStructuredText | Format::TaskList | Format::AsciiDoc => {
+                data::split_front_matter(&lines)
+            }
             _ => (data::entries(text, format), &[][..]),
         };
         let tasks = if format == Format::TaskList { TaskList::of(prose) } else { None };

@@ -44,7 +44,8 @@ fn value_at(lines: &[&str], index: usize, field: &Field) -> Option<String> {
 }
 
 pub(super) fn status_in_header(header: &[&str], field: &Field) -> Option<String> {
-    field.mentions(header).into_iter().find_map(|index| status_at(header, index, field))
+    let mut values = field.mentions(header).into_iter().filter_map(|index| status_at(header, index, field));
+    values.find(|value| neighbours::is_meant_as_status(value, header))
 }
 
 /// The status for the name in this line, unless its table describes data or another document.
@@ -69,7 +70,11 @@ pub(super) fn status_at(lines: &[&str], index: usize, field: &Field) -> Option<S
 
 /// Whether a table with these columns lists the fields of a data model.
 pub(super) fn describes_data(head: &[impl AsRef<str>]) -> bool {
-    head.iter().skip(1).any(|cell| is_one_of(DATA_COLUMNS, cell.as_ref()))
+    // `| Title | Add a type |` is a row of a header.
+    let is_title = |cell: &str| words(cell).eq_ignore_ascii_case("title");
+    head.split_first().is_some_and(|(first, others)| {
+        !is_title(first.as_ref()) && others.iter().any(|cell| is_one_of(DATA_COLUMNS, cell.as_ref()))
+    })
 }
 
 fn is_one_of(names: &str, cell: &str) -> bool {
@@ -135,15 +140,7 @@ fn in_next_cell(above: &[&str], line: &str, below: &[&str], field: &Field) -> Op
     if line.strip_prefix('|').is_some_and(|name| field.is(name)) && (before.is_empty() || before.starts_with("|=")) {
         return next.next()?.strip_prefix('|').map(words);
     }
-    let row = [before, line]
-        .into_iter()
-        .chain(next.take(1))
-        .collect::<String>()
-        .replace("<th", "<td")
-        .replace("</th", "</td");
-    let mut cells =
-        row.split_once("<tr")?.1.split("<td").skip(1).map(|cell| Some(cell.split_once('>')?.1.split_once("</td")?.0));
-    if field.is(cells.next()??) { cells.next()?.map(words) } else { None }
+    None
 }
 
 fn in_row(line: &str, below: &[&str], field: &Field) -> Option<String> {
@@ -170,7 +167,10 @@ fn in_row(line: &str, below: &[&str], field: &Field) -> Option<String> {
     }
 }
 
-fn cells(row: &str) -> Vec<&str> {
+/// At least one. `\|` is a bar within a cell.
+pub(super) fn cells(row: &str) -> Vec<&str> {
     let row = row.trim();
-    row.strip_prefix('|').unwrap_or(row).split('|').map(str::trim).collect()
+    let mut before = ' ';
+    let is_border = |character| std::mem::replace(&mut before, character) != '\\' && character == '|';
+    row.strip_prefix('|').unwrap_or(row).split(is_border).map(str::trim).collect()
 }

@@ -1,5 +1,6 @@
 mod attributes;
 mod false_statuses;
+mod headers;
 mod successors;
 mod task_lists;
 
@@ -371,9 +372,9 @@ proptest! {
 
     #[test]
     fn any_text_can_be_read_in_any_format(
-        text in r#"(status|Status|状態|- \[x\] |\|---\||ADR 3|status: |title: |## |---|----|```|<!--|-->|<pre>|<tr><td>|\.\. |::|~~|\]\(|    |\n|\n|[ -~\té“”：]){0,40}"#,
+        text in r#"(status|Status|状態|- \[x\] |\|---\||ADR 3|status: |title: |## |---|----|```|<!--|-->|<pre>|<tr><td>|<table>|</table>|<dl><dt>|\.\. |::|~~|\]\(|    |\n|\n|[ -~\té“”：]){0,40}"#,
     ) {
-        for path in ["a.md", "tasks.md", "a.adoc", "a.yaml", "a.toml", "a.json", "a.xml"] {
+        for path in ["a.md", "tasks.md", "a.rst", "a.adoc", "a.yaml", "a.toml", "a.json", "a.xml"] {
             let status = document(path, &text).status;
             prop_assert!(status.is_none_or(|status| !status.as_str().contains(char::is_control)));
             Document::field_names(text.as_bytes(), Format::of(path.as_bytes()), &Field::status());

@@ -2,6 +2,7 @@
 
 use super::data::{self, Entry};
 use super::fields::{self, Field};
+use super::format::Format;
 use super::markup::{quoted, words, words_of_plain_text};
 use super::outline::{Outline, is_rule};
 use super::tables;
@@ -9,7 +10,7 @@ use super::tables;
 /// Below this depth, a key `title` is that of a part. XML has its fields in a header.
 const DEPTH_MAX: usize = 1;
 
-pub(super) fn find(entries: &[Entry], prose: &Outline<'_>) -> Option<String> {
+pub(super) fn find(entries: &[Entry], prose: &Outline<'_>, format: Format) -> Option<String> {
     let field = Field::named("title");
     let is_title = |title: &String| !title.is_empty() && !is_slug(title);
     let in_data = |depth_max: usize| {
@@ -18,7 +19,7 @@ pub(super) fn find(entries: &[Entry], prose: &Outline<'_>) -> Option<String> {
     };
     in_data(0)
         .or_else(|| in_header(prose.header(), &field).filter(is_title))
-        .or_else(|| opening_heading(prose))
+        .or_else(|| opening_heading(prose, format))
         .or_else(|| tables::value(prose.top(), &field).filter(is_title))
         .or_else(|| in_data(DEPTH_MAX))
 }
@@ -33,7 +34,7 @@ fn in_header(header: &[&str], field: &Field) -> Option<String> {
 }
 
 /// A lower heading is the title only if no other is as high: else it begins the first section.
-fn opening_heading(prose: &Outline<'_>) -> Option<String> {
+fn opening_heading(prose: &Outline<'_>, format: Format) -> Option<String> {
     let ((line, first), others) = prose.headings.split_first()?;
     // A section *Title*, but not a document with the title *Title 7*.
     if first.name() == "title" && !first.text.ends_with(char::is_numeric) {
@@ -41,12 +42,16 @@ fn opening_heading(prose: &Outline<'_>) -> Option<String> {
         let text = lines.find(|text| text.contains(char::is_alphabetic))?;
         return Some(text).filter(|text| !text.to_lowercase().starts_with("status:"));
     }
-    // Only `=` and `-` have fixed levels. In reStructuredText, the first kind of underline is the highest.
-    let own_underline = underline(prose, *line).filter(|mark| *mark != '-');
+    let is_restructured = format == Format::ReStructuredText;
+    // In Markdown, `=` and `-` have fixed levels. In reStructuredText, the first kind of underline is the highest.
+    let own_underline = underline(prose, *line).filter(|mark| is_restructured || *mark != '-');
     let has_own_style =
         own_underline.is_some() && others.iter().all(|(other, _)| underline(prose, *other) != own_underline);
-    let is_highest = first.level == 1 || has_own_style || others.iter().all(|(_, other)| other.level > first.level);
-    let opens_document = first.level == 1 || *line < prose.header().len();
+    // A field such as `:orphan:` is no text.
+    let has_text = |line: &&str| line.contains(char::is_alphanumeric) && !line.trim_end().ends_with(':');
+    let is_top = first.level == 1 || (is_restructured && (has_own_style || !prose.lines[..*line].iter().any(has_text)));
+    let is_highest = is_top || has_own_style || others.iter().all(|(_, other)| other.level > first.level);
+    let opens_document = is_top || *line < prose.header().len();
     if !is_highest || !opens_document || first.begins_section() || first.introduces_header() {
         return None;
     }

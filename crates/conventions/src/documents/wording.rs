@@ -11,6 +11,10 @@ const QUALIFIERS: &str = "after and as at awaiting because but by due during exc
 const SENTENCE_WORDS: &str = "are can each has have i indicates is it must our returns shall should shows that the there these they \
     this was we were whether which will you";
 
+/// Words that begin the explanation of a field.
+const EXPLAINING: &str = "a an can contains current describes determines either holds how indicates must represents returns set shows \
+    specifies stores tells the tracks used what where whether which das der die el il l la le o";
+
 /// What a data model says about a field.
 const TYPES: &str = "array bigint bool boolean char datetime enum enumeration float i32 int int32 int64 integer literal nullable number \
     object smallint str string text timestamp timestamptz tinyint u16 u32 u8 uint8 uuid varchar";
@@ -57,12 +61,21 @@ pub(super) fn reads_as_status(text: &str) -> bool {
 /// The status in the value of a field of the header. Its writer means it as one, so only what is clearly something else is refused.
 pub(super) fn declared_status(value: &str) -> Option<String> {
     let value = without_own_subject(value);
+    (vocabulary::may_be_status(value) && !vocabulary::refers_to_another(value)).then(|| value.to_owned())
+}
+
+/// Whether a value is a sentence that neither begins with a status nor names a successor.
+pub(super) fn is_sentence(value: &str) -> bool {
     let name = before_remark(value);
     let is_prose = has_sentence_word(name) || count_words(name) > 2 * SHORT_WORDS_MAX;
     let is_sentence = is_prose && vocabulary::opening(value) == Opening::Other && count_words(name) > SHORT_WORDS_MAX;
-    let is_sentence = is_sentence && successors::in_status(value, None).is_none();
-    let is_status = vocabulary::may_be_status(value) && !is_sentence && !vocabulary::refers_to_another(value);
-    is_status.then(|| value.to_owned())
+    is_sentence && successors::in_status(value, None).is_none()
+}
+
+/// Whether a sentence begins as a data model explains a field: `The phase that the job is in`.
+pub(super) fn may_explain_a_field(sentence: &str) -> bool {
+    sentence.starts_with(char::is_lowercase)
+        || lower_words(sentence).first().is_some_and(|first| has(EXPLAINING, first))
 }
 
 /// `accepted in May` for `This proposal was accepted in May`. Any other text stays whole.
