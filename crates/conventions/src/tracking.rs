@@ -11,7 +11,7 @@
 //! 4. [`metadata_transition`] brings title and URL up to date, and [`attribute_transitions`] the attributes.
 //!    [`repository_transition`] records the repository where no link tells it.
 //! 5. [`moved_refs()`] copies the refs that a document has under its former names, and [`moved_status()`] and [`moved_attributes()`] what
-//!    people have set there.
+//!    people have set there. [`moved_past()`] takes the former names out of lists of the past.
 
 mod commits;
 mod former_names;
@@ -20,6 +20,7 @@ mod ids;
 mod links;
 mod metadata;
 mod moved_attributes;
+mod moved_past;
 mod moved_refs;
 mod moved_status;
 mod moves;
@@ -36,8 +37,9 @@ pub use self::commits::{BlobId, FileChange, FileCommit, Line, current_files};
 pub use self::former_names::FormerName;
 pub use self::gaps::close_gaps;
 pub use self::links::Links;
-pub use self::metadata::{attribute_transitions, metadata_transition, needs_hidden_history};
+pub use self::metadata::{attribute_transitions, erased_fields, metadata_transition, needs_hidden_history};
 pub use self::moved_attributes::moved_attributes;
+pub use self::moved_past::moved_past;
 pub use self::moved_refs::{MovedRefs, moved_refs};
 pub use self::moved_status::moved_status;
 pub use self::naming::Naming;

@@ -3,6 +3,7 @@
 mod attributes;
 mod branches;
 mod documents;
+mod past;
 mod project;
 mod refusals;
 mod repairs;

@@ -44,10 +44,12 @@ pub(crate) async fn track(client: &Client, arguments: &TrackArguments, printer: 
     run.read_erasures().await?;
     let titles = run.post_titles().await?;
     run.record_repository().await?;
+    run.name_erased_values();
     run.name_unusable_values();
     let attributes = run.post_attributes().await?;
     run.post_moved_attributes().await?;
     run.post_moved_refs().await?;
+    run.mark_moved_past().await?;
     run.name_stale_statuses();
     run.name_leftovers();
     run.report.undone(&(&run.store.undone - &run.store.purged));
@@ -231,6 +233,14 @@ impl<'a> Run<'a> {
         history.insert(history.partition_point(|other| other.time > posted.time), posted.clone());
     }
 
+    fn name_erased_values(&mut self) {
+        for timeline in self.timelines() {
+            for field in tracking::erased_fields(timeline, &self.stored[&timeline.artifact]) {
+                self.report.erased(&timeline.artifact, &field.to_string());
+            }
+        }
+    }
+
     fn name_unusable_values(&mut self) {
         for timeline in self.timelines() {
             for (name, reading) in timeline.attributes() {
@@ -348,6 +358,11 @@ impl<'a> Run<'a> {
             self.report.moved_status(copy);
         }
         Ok(())
+    }
+
+    async fn mark_moved_past(&mut self) -> Result<(), Failure> {
+        let marks = self.timelines().iter().flat_map(|timeline| tracking::moved_past(timeline, &self.stored));
+        self.post_metadata(&marks.collect::<Vec<_>>()).await.map(drop)
     }
 
     /// Names the files in which this run finds no status, although an earlier run has posted one.

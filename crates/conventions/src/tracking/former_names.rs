@@ -13,6 +13,8 @@ pub struct FormerName {
     pub(super) left_at: UnixNanos,
     /// When the next document took the name over.
     pub(super) until: Option<UnixNanos>,
+    /// Whether its history has gone with it to the next name.
+    pub(super) is_copied: bool,
 }
 
 /// The moves so far, by paths without their extensions.
@@ -33,17 +35,18 @@ struct Move<'a> {
     /// How often that name had been taken over by then.
     takeovers: usize,
     at: UnixNanos,
+    is_copied: bool,
 }
 
 impl<'a> MoveLog<'a> {
-    pub(super) fn note_move(&mut self, from: &'a [u8], to: &'a [u8], at: UnixNanos) {
+    pub(super) fn note_move(&mut self, from: &'a [u8], to: &'a [u8], at: UnixNanos, is_copied: bool) {
         if from == to {
             return;
         }
         let source = self.0.entry(from).or_default();
         source.is_vacant = true;
         let mut moves = std::mem::take(&mut source.moves);
-        moves.push(Move { from, takeovers: source.takeovers.len(), at });
+        moves.push(Move { from, takeovers: source.takeovers.len(), at, is_copied });
         self.0.entry(to).or_default().moves = moves;
     }
 
@@ -53,6 +56,13 @@ impl<'a> MoveLog<'a> {
             log.is_vacant = false;
             log.takeovers.push(since);
         }
+    }
+
+    /// When the file at this name last moved here, if it has had the name before and has kept its history.
+    pub(super) fn returned_at(&self, name: &'a [u8]) -> Option<UnixNanos> {
+        let moves = &self.0.get(name)?.moves;
+        let mut copied = moves.iter().rev().take_while(|moved| moved.is_copied);
+        moves.last().filter(|_| copied.any(|moved| moved.from == name)).map(|last| last.at)
     }
 
     /// The latest first. `id_of` gives the id for a name, if it can have one.
@@ -66,6 +76,7 @@ impl<'a> MoveLog<'a> {
                 from: before.last().copied(),
                 left_at: moved.at,
                 until: after.first().copied(),
+                is_copied: moved.is_copied,
             })
         };
         moves.filter(|moved| moved.from != name).filter_map(former_name).collect()

@@ -44,17 +44,15 @@ impl Register<'_> {
         )
     }
 
-    /// Whether it was erased from a transition of `track` at this time or later.
-    fn is_erased_since(self, time: UnixNanos, stored: &Stored) -> bool {
+    /// The time of the latest transition of `track` that it was erased from, unless that is before `time`.
+    fn erased_since(self, time: UnixNanos, stored: &Stored) -> Option<UnixNanos> {
         let is_own = |field: &Field| match (self, field) {
             (Self::Title, Field::Title) | (Self::Url, Field::Url) => true,
             (Self::Attribute(name), Field::Attribute(erased)) => name == erased.as_str(),
             _ => false,
         };
-        stored
-            .erased
-            .iter()
-            .any(|erased| is_own(&erased.field) && command_ids::is_of_track(&erased.id) && erased.time >= time)
+        let own = stored.erased.iter().filter(|erased| is_own(&erased.field) && command_ids::is_of_track(&erased.id));
+        own.map(|erased| erased.time).max().filter(|latest| *latest >= time)
     }
 
     fn value_in(self, transition: &MetadataTransition) -> Option<Value> {
@@ -125,6 +123,18 @@ pub fn attribute_transitions(
     by_place.into_iter().map(transition).collect()
 }
 
+/// The fields of the file that the artifact lacks because they were erased.
+pub fn erased_fields(timeline: &Timeline, stored: &Stored) -> Vec<Field> {
+    let Some(file) = timeline.file.as_ref().filter(|file| file.has_status) else { return Vec::new() };
+    let is_erased = |register: Register<'_>, changed_by: &Edit| {
+        register.erased_since(changed_by.time, stored).is_some() && register.latest(&stored.visible).is_none()
+    };
+    let title = is_erased(Register::Title, &file.title_changed_by).then_some(Field::Title);
+    let attributes =
+        file.attributes.iter().filter(|(name, field)| is_erased(Register::Attribute(name.as_str()), &field.changed_by));
+    title.into_iter().chain(attributes.map(|(name, _)| Field::Attribute(name.clone()))).collect()
+}
+
 /// Whether it matters if this visible artifact was retired once: an undelete has repeated something, or a tombstone may hide the place of a
 /// title, URL or attribute that is missing.
 pub fn needs_hidden_history(timeline: &Timeline, stored: &Stored, links: Option<&Links>) -> bool {
@@ -156,8 +166,10 @@ struct Contest<'a> {
 impl Contest<'_> {
     /// `None` if the store keeps what it has. `changed_by` is the last commit that changed the value itself.
     fn time_to_win(&self, in_git: &Value, register: Register<'_>, changed_by: &Edit) -> Option<UnixNanos> {
-        // The transition could get another id this time, so the node would store the erased value again.
-        if self.force == Force::No && register.is_erased_since(changed_by.time, self.stored) {
+        // The transition could get another id this time, so the node would store the erased value again. But a link does not come from
+        // the document, so no commit could correct it.
+        let erased_at = register.erased_since(changed_by.time, self.stored);
+        if erased_at.is_some() && !(self.force == Force::Yes && matches!(register, Register::Url)) {
             return None;
         }
         let to_beat = match register.latest(&self.stored.visible) {
@@ -171,7 +183,7 @@ impl Contest<'_> {
             Some(_) => return None,
         };
         let own = self.edit.time;
-        Some(to_beat.map_or(own, |time| own.max(time.after(NANOSECOND))))
+        Some(to_beat.max(erased_at).map_or(own, |time| own.max(time.after(NANOSECOND))))
     }
 
     /// The transition that gives the stored value. An undelete stands for the one that it has repeated.

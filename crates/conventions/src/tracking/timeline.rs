@@ -50,6 +50,8 @@ pub struct Timeline {
     pub is_former_name: bool,
     /// The ids that its file had before its moves, the latest first.
     pub former_names: Vec<FormerName>,
+    /// When its file has come back from another name.
+    pub(super) returned_at: Option<UnixNanos>,
     /// `None` if it is deleted or has moved.
     pub(super) file: Option<File>,
     /// The commit that moved its file here, if no change has come since.
@@ -226,7 +228,8 @@ impl Timelines {
             match name {
                 Name::Document(stem) => {
                     let former_names = replay.moves.former_names(stem, |former| naming.artifact_id(former, 1).ok());
-                    timelines.add(naming.artifact_id(stem, files.present.len()), files, former_names, is_shallow);
+                    let moves = (former_names, replay.moves.returned_at(stem));
+                    timelines.add(naming.artifact_id(stem, files.present.len()), files, moves, is_shallow);
                 }
                 Name::Template(path) => timelines.templates.extend(naming.artifact_id(stem(path), 1)),
                 Name::Elsewhere(_) => {}
@@ -239,7 +242,7 @@ impl Timelines {
         &mut self,
         artifact: Result<String, String>,
         files: Files<'_>,
-        former_names: Vec<FormerName>,
+        (former_names, returned_at): (Vec<FormerName>, Option<UnixNanos>),
         is_shallow: bool,
     ) {
         let Files { present, changes, is_former_name, file, arrival, .. } = files;
@@ -262,6 +265,7 @@ impl Timelines {
                 is_shallow,
                 is_former_name,
                 former_names,
+                returned_at,
                 file,
                 arrival,
             });
@@ -373,12 +377,13 @@ impl<'a> Replay<'a> {
     fn move_history(&mut self, from: Name<'a>, to: Name<'a>, revision: &Revision) {
         let Some(source) = self.names.get_mut(&from).filter(|source| source.present.is_empty()) else { return };
         source.is_former_name = true;
-        self.moves.note_move(from.stem(), to.stem(), revision.time());
         let changes = source.changes.clone();
         let attributes = source.file.as_ref().map(|file| file.attributes.clone());
         let target = self.names.entry(to).or_default();
         target.attributes_before_move = attributes.unwrap_or_default();
-        if !self.is_shallow && (target.changes.is_empty() || target.is_former_name) {
+        let is_copied = !self.is_shallow && (target.changes.is_empty() || target.is_former_name);
+        self.moves.note_move(from.stem(), to.stem(), revision.time(), is_copied);
+        if is_copied {
             target.changes = changes;
             target.is_former_name = false;
             target.arrival = Some(revision.clone());

@@ -84,7 +84,7 @@ fn undo_and_erase_name_the_copies_that_a_move_has_made() {
         let done = command(&format!("artifacts {line} --transition {id} --yes"));
         let remainders = done.lines()[0]["remainders"].as_array().unwrap().clone();
         assert!(remainders.iter().all(|one| one["reason"] == "copied" && one["artifact_id"] == "b"), "{done:?}");
-        assert_eq!(done.code, if remainders.is_empty() { 0 } else { 5 });
+        assert_eq!(done.code, if remainders.is_empty() { 0 } else { 6 });
         Vec::from_iter(remainders.iter().map(|one| one["transition_id"].as_str().unwrap().to_owned()))
     };
     let of_all_values = copies("undo");
@@ -95,4 +95,35 @@ fn undo_and_erase_name_the_copies_that_a_move_has_made() {
     assert_eq!(copies("undo"), [""; 0]);
     let moved = command("get b").json();
     assert_eq!((&moved["status"], &moved["produced_refs"]), (&json!("draft"), &json!([])));
+}
+
+#[test]
+fn track_does_not_advise_a_redo_of_purged_transitions() {
+    let project = Project::with_arguments(&["--retention-s", "2"]);
+    let command = |line: &str| run(&project.node.url, &Vec::from_iter(line.split(' ')));
+    project.commit(&[("a.md", "draft")]);
+    project.track_all(&["*.md"]);
+    repair(&project, "undo --artifact a");
+    assert_eq!(command("artifacts delete a").code, 0);
+    plimsoll_tests::cluster::until("it is purged", || command("artifacts log").lines().len() == 1);
+    let again = project.track(&["*.md"]);
+    assert_eq!(remarks(&again, "purged", "artifact_id"), ["a"], "{again:?}");
+    assert!(!again.remarks.contains("redo"), "{again:?}");
+}
+
+#[test]
+fn a_forced_run_brings_back_an_erased_link_and_names_the_values_that_stay_erased() {
+    let project = Project::new();
+    project.write("a.md", "# Queues\n\nStatus: draft\nOwner: web\n");
+    project.commit(&[]);
+    let options = ["*.md", "--attributes", "owner", "--link", "https://git.example/{path}", "--force"];
+    project.track_all(&options);
+    repair(&project, "erase --artifact a --field title --field url --field attribute:owner");
+    for titles in [1, 0] {
+        let forced = project.track(&options);
+        assert_eq!((&forced.json()["titles"], &forced.json()["attributes"]), (&json!(titles), &json!(0)));
+        assert_eq!(remarks(&forced, "erased", "field"), ["title", "attribute:owner"]);
+    }
+    let artifact = run(&project.node.url, &["get", "a"]).json();
+    assert!(artifact["title"].is_null() && artifact["attributes"]["owner"].is_null() && artifact["url"].is_string());
 }

@@ -150,6 +150,17 @@ impl<'a> Report<'a> {
         self.printer.remark_or(&value, || format!("{artifact}: skipped {name:?}: {reason}"));
     }
 
+    /// A job would repeat this in each run, so only those tell it that may be meant to bring the value back.
+    pub(super) fn erased(&mut self, artifact: &str, field: &str) {
+        if self.arguments.force || self.arguments.verbose {
+            self.printer.remark_or(&json!({"kind": "erased", "artifact_id": artifact, "field": field}), || {
+                format!(
+                    "{artifact}: {field} stays erased until a commit changes it. To bring it back now, use plimsoll set"
+                )
+            });
+        }
+    }
+
     /// Names artifacts that are no documents.
     pub(super) fn leftovers(&mut self, ids: &[&String]) {
         if ids.is_empty() {
@@ -228,6 +239,22 @@ impl<'a> Report<'a> {
             self.printer.remark(format!(
                 "{others} undone; --verbose names each, and redo can select them by --prefix or --author"
             ));
+        }
+    }
+
+    /// Names the artifacts of repeated transitions that were undone and then purged.
+    pub(super) fn purged(&mut self, transitions: &BTreeSet<(String, String)>) {
+        let artifacts = BTreeSet::from_iter(transitions.iter().map(|(artifact, _)| artifact));
+        let names_all = self.arguments.verbose || self.printer.format() == Format::Json;
+        let named = if names_all { artifacts.len() } else { NAMED_UNDONE_MAX };
+        for artifact in artifacts.iter().take(named) {
+            self.printer.remark_or(&json!({"kind": "purged", "artifact_id": artifact}), || {
+                format!("{artifact}: undone transitions are purged, and cannot come back. To change its status, commit a new one")
+            });
+        }
+        if artifacts.len() > named {
+            let others = counted((artifacts.len() - named) as u64, "more artifact");
+            self.printer.remark(format!("{others} with purged transitions; --verbose names each"));
         }
     }
 

@@ -7,6 +7,9 @@ use super::fact::Fact;
 use super::fold::Projection;
 use crate::timestamp::{Timestamp, UnixNanos};
 
+/// The attribute that the former name of a moved document has for the time whose history was copied to its new name.
+pub const MOVED_TO: &str = "track.moved_to";
+
 /// The deletions at that time are among those that a tombstone has replaced.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ForgottenDeletions;
@@ -29,6 +32,11 @@ impl Projection {
     pub fn has_same_values_since(&self, time: UnixNanos) -> bool {
         self.tombstone.is_none_or(|tombstone| tombstone.time <= time)
             && self.deciding_places().all(|place| place.time() <= time)
+    }
+
+    /// Whether another artifact has a copy of this past state. A list that showed both would count one document twice.
+    pub fn is_copied_by_a_move(&self) -> bool {
+        self.registers.values().any(|(name, _)| name.as_str() == MOVED_TO)
     }
 }
 
