@@ -90,9 +90,9 @@ test("one package brings only the program of this platform, and the lock file ha
   assert.ok(Object.values(packages).every((entry) => !entry.hasInstallScript));
 });
 
-test("the tests of the example pass under npx plimsoll dev run", async () => {
+test("the tests of the example pass under npx @plimsoll/cli dev run", async () => {
   for (const file of ["teams.test.js", "users.json"]) await cp(join(PACKAGE, "example", file), join(project, file));
-  assert.match(await succeed("npx", ["plimsoll", "dev", "run", "--", "npm", "test"]), /pass 2\n. fail 0\n/);
+  assert.match(await succeed("npx", ["@plimsoll/cli", "dev", "run", "--", "npm", "test"]), /pass 2\n. fail 0\n/);
 });
 
 test("npx returns the exit code of the command", async () => {
@@ -114,7 +114,7 @@ for (const signal of ["SIGHUP", "SIGINT", "SIGTERM"]) {
 test("SIGTERM to npx reaches the command, even through a shell that does not pass it on", async () => {
   const script = "trap 'echo cleaned up; exit' TERM; echo started; sleep 600 >&- & wait";
   const options = { cwd: project, env, detached: true, stdio: ["ignore", "pipe", "inherit"] };
-  const npx = spawn("npx", ["plimsoll", "dev", "run", "--", "sh", "-c", script], options);
+  const npx = spawn("npx", ["@plimsoll/cli", "dev", "run", "--", "sh", "-c", script], options);
   const lines = [];
   for await (const line of createInterface({ input: npx.stdout })) {
     if (lines.push(line) === 1) npx.kill("SIGTERM");
