@@ -137,22 +137,32 @@ mod tests {
             }
         }
 
-        /// `uhlc` counts in 2^-32 s and keeps four bits of each physical reading for its counter, so two stamps of the
-        /// same step may differ by a few nanoseconds, and by one more for each step in which time stood still.
+        /// In each step, the physical clock jumps, a remote reading may arrive, and both clocks issue a stamp.
+        ///
+        /// `uhlc` counts in 2^-32 s and keeps four bits of each physical reading for its counter. So two stamps of the same step may differ
+        /// by a few nanoseconds, and by one more for each step in which time stood still. For the same reason, no remote reading lies
+        /// exactly on the drift bound: each lies 10 ns before or after a multiple of 100 ms.
         #[test]
-        fn stamps_follow_those_of_uhlc(times in prop::collection::vec(0..20_000_u64, 1..64)) {
+        fn stamps_and_refusals_follow_those_of_uhlc(
+            steps in prop::collection::vec((0..20_u64, prop::option::of((0..25_u64, prop_oneof![Just(-10_i64), Just(10)]))), 1..64),
+        ) {
             thread_local!(static NOW: Cell<u64> = const { Cell::new(0) });
-            fn now() -> uhlc::NTP64 {
-                uhlc::NTP64::from(Duration::from_nanos(NOW.get()))
-            }
-            const START: u64 = 1_700_000_000_000_000_000;
             const TOLERANCE: u128 = 4 + 64;
-            let theirs = uhlc::HLCBuilder::new().with_clock(now).build();
+            let nanos = |step: u64| 1_700_000_000_000_000_000 + step * 100_000_000;
+            let physical_clock = || uhlc::NTP64::from(Duration::from_nanos(NOW.get()));
+            let theirs = uhlc::HLCBuilder::new().with_clock(physical_clock).with_max_delta(DRIFT).build();
             let mut ours = Clock::resume(NodeId::new(7), UnixNanos::default(), DRIFT);
-            for time in times {
-                NOW.set(START + time);
+            for (step, remote) in steps {
+                NOW.set(nanos(step));
+                let now = UnixNanos::new(NOW.get());
+                if let Some((step, offset)) = remote {
+                    let time = nanos(step).saturating_add_signed(offset);
+                    let for_them = uhlc::Timestamp::new(Duration::from_nanos(time).into(), *theirs.get_id());
+                    let for_us = Timestamp { time: UnixNanos::new(time), node: NodeId::new(9) };
+                    prop_assert_eq!(ours.observe(now, for_us).is_ok(), theirs.update_with_timestamp(&for_them).is_ok());
+                }
                 let their_stamp = theirs.new_timestamp().get_time().to_duration().as_nanos();
-                let our_stamp = u128::from(ours.stamp(UnixNanos::new(START + time)).time.get());
+                let our_stamp = u128::from(ours.stamp(now).time.get());
                 prop_assert!(our_stamp.abs_diff(their_stamp) <= TOLERANCE, "{our_stamp} and {their_stamp}");
             }
         }
