@@ -1,5 +1,6 @@
 //! Cuts a region of the demo off, and reconnects it: for `plimsoll dev cut` and `heal`, and for the panel in the console.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::Context as _;
@@ -41,7 +42,7 @@ pub(super) async fn heal(global: &Global) -> Result<Done, Failure> {
 /// The nodes of the demo, each in a region of its own.
 pub(super) struct Regions {
     all: Vec<Region>,
-    /// The cut that the panel has last seen, until it sets something after the cut.
+    /// The cut that the panel has last seen.
     last_cut: Mutex<Option<Cut>>,
 }
 
@@ -49,6 +50,25 @@ struct Cut {
     region: String,
     /// The id of the latest transition of the sample spec that all regions had.
     shared: Option<String>,
+    /// The ids of all its transitions that the panel has seen while the cut lasted. Any other may have been posted after the cut.
+    seen: BTreeSet<String>,
+}
+
+impl Cut {
+    /// `None` if no region is cut off.
+    fn among(sides: &[Side]) -> Option<Self> {
+        let cut = sides.iter().find(|side| side.is_cut)?;
+        let is_shared = |id: &&String| sides.iter().all(|side| transition_ids(side).any(|known| known == *id));
+        Some(Self {
+            region: cut.region.clone(),
+            shared: transition_ids(cut).find(is_shared).cloned(),
+            seen: sides.iter().flat_map(transition_ids).cloned().collect(),
+        })
+    }
+}
+
+fn transition_ids(side: &Side) -> impl Iterator<Item = &String> {
+    side.history.iter().map(|entry| &entry.transition_id)
 }
 
 struct Region {
@@ -119,27 +139,19 @@ impl Regions {
         let transition = with_id(id);
         let posted = self.find(region)?.client.post(&transition, &PostOptions::default()).await;
         posted.map_err(Failure::request(format!("change the sample spec in {region}")))?;
-        // While a cut lasts, the next look at the sides notes it again.
-        *self.last_cut.lock() = None;
         self.settle(are_equal).await.map(drop)
     }
 
     async fn read_sides(&self) -> Result<Vec<Side>, Failure> {
-        let mut sides = try_join_all(self.all.iter().map(Region::side)).await?;
+        // The histories come first. If a region is still cut off afterwards, none of them is from after the merge.
+        let histories = try_join_all(self.all.iter().map(Region::history)).await?;
+        let mut sides =
+            try_join_all(self.all.iter().zip(histories).map(|(region, history)| region.side(history))).await?;
         let mut last_cut = self.last_cut.lock();
-        // The first look counts: a later one may overlap the merge, and find the writes of the cut on all sides.
-        if let Some(cut) = sides.iter().find(|side| side.is_cut)
-            && last_cut.as_ref().is_none_or(|last| last.region != cut.region)
-        {
-            let shared = cut
-                .history
-                .iter()
-                .map(|entry| &entry.transition_id)
-                .find(|id| sides.iter().all(|side| side.history.iter().any(|entry| entry.transition_id == **id)));
-            *last_cut = Some(Cut { region: cut.region.clone(), shared: shared.cloned() });
-        }
+        *last_cut = Cut::among(&sides).or_else(|| last_cut.take());
         for side in &mut sides {
-            side.was_cut = last_cut.as_ref().is_some_and(|cut| cut.region == side.region);
+            let is_unchanged = |cut: &Cut| transition_ids(side).all(|id| cut.seen.contains(id));
+            side.was_cut = last_cut.as_ref().is_some_and(|cut| cut.region == side.region && is_unchanged(cut));
         }
         Ok(sides)
     }
@@ -182,9 +194,8 @@ impl Region {
         self.client.set_cut(is_cut).await.map_err(Failure::request(tried))
     }
 
-    async fn side(&self) -> Result<Side, Failure> {
-        let is_cut = self.status().await?.cut;
-        Ok(Side { region: self.name.clone(), is_cut, was_cut: false, history: self.history().await? })
+    async fn side(&self, history: Vec<HistoryEntry>) -> Result<Side, Failure> {
+        Ok(Side { region: self.name.clone(), is_cut: self.status().await?.cut, was_cut: false, history })
     }
 
     async fn history(&self) -> Result<Vec<HistoryEntry>, Failure> {
@@ -209,7 +220,11 @@ impl Trial for Regions {
         let acting = async move {
             match action {
                 Action::Cut(region) => self.cut(&region).await.map(drop),
-                Action::Reconnect => self.heal().await.map(drop),
+                Action::Reconnect => {
+                    // The page may not have shown the last write of the cut yet.
+                    self.read_sides().await?;
+                    self.heal().await.map(drop)
+                }
                 Action::Set { region, status } => {
                     self.post(&region, |id| NewTransition::new(SAMPLE_ID, id, status)).await
                 }
