@@ -45,7 +45,7 @@ test("the first page has the counts and the latest changes, and does not miss th
 
 test("the list has the newest status first, and each filter keeps the others", async () => {
   const tab = await open(browser, node, "/console/artifacts");
-  assert.deepEqual(await tab.locator(".top nav a").allInnerTexts(), ["Artifacts", "Cluster"]);
+  assert.deepEqual(await tab.locator(".top nav a").allInnerTexts(), ["Artifacts", "Activity", "Cluster"]);
   assert.deepEqual(await titles(tab), ["Use more queues", TITLE, "Use queues"]);
   await shows(tab, [/All\s+3/, /accepted\s+2/, "oldest 2 years", "Last 24 hours", "3 of 3"]);
   await isSound(tab);

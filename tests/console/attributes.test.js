@@ -86,7 +86,7 @@ test("a click on a value lists and counts the artifacts that have it, until the 
   assert.deepEqual(await titles(), ["shop/c", "shop/a"]);
   await follow("Show the column owner");
   await follow("Show the column priority");
-  assert.match(tab.url(), /\?attribute=labels=api&show=owner,priority$/);
+  assert.match(tab.url(), /\?any_attribute=labels=api&show=owner,priority$/);
   await follow("ann", "tbody");
   await shows(tab, [/All\s+1/, "1 of 1", "labels: api", "owner: ann"]);
   await follow("Remove the filter labels");
@@ -113,11 +113,12 @@ test("folders, groups, search, order and pages keep filters and columns, also if
   await follow("proposed", ".groups");
   await search("xxx");
   await follow("Id", "thead");
-  await shows(tab, "100 of 103");
+  await shows(tab, "Rows 1 to 100 of 103");
   const first = await titles();
   await follow("Next page");
   assert.deepEqual(await columns(), ["team", "one"]);
   await follow("Hide the column one");
+  await shows(tab, "Rows 101 to 103 of 103");
   assert.deepEqual([(await titles()).length, new Set([...first, ...(await titles())]).size], [3, 103]);
 });
 

@@ -1,4 +1,4 @@
-// The counts by status and the lists of artifacts, which the pages of a tenant share.
+// The counts by status and the lists of artifacts, for each tenant.
 
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
@@ -36,9 +36,9 @@ test("each tenant has its own counts, which stay current when the first page clo
   await Promise.all([second.close(), other.close()]);
 });
 
-test("a cached list belongs to one tenant and one address, and a reload shows each write", async () => {
-  const address = "/console/artifacts?prefix=cached/";
-  await node.post("cached/alpha", "draft");
+test("a list belongs to one tenant and one address, and a reload shows each write", async () => {
+  const address = "/console/artifacts?prefix=listed/";
+  await node.post("listed/alpha", "draft");
   const own = await open(browser, node);
   const other = await open(browser, node, "/console", { token: OTHER_TENANT });
   const load = async (query, tab = own) => {
@@ -49,31 +49,12 @@ test("a cached list belongs to one tenant and one address, and a reload shows ea
   };
   assert.deepEqual(await load(""), ["alpha"]);
   assert.deepEqual(await load("", other), []);
-  await node.post("cached/beta", "accepted");
+  await node.post("listed/beta", "accepted");
   assert.deepEqual(await load(""), ["alpha", "beta"]);
   assert.deepEqual(await load("&group=accepted"), ["beta"]);
-  await node.call("DELETE", "/projections/cached%2Fbeta");
+  await node.call("DELETE", "/projections/listed%2Fbeta");
   assert.deepEqual(await load(""), ["alpha"]);
   await Promise.all([own.close(), other.close()]);
-});
-
-test("with many artifacts, a post appears without waiting for the new counts", async () => {
-  await node.postMany(10_000, (number) => [`load/${number}`, "draft"]);
-  const tab = await open(browser, node);
-  await tab.evaluate(() => {
-    const text = (selector) => document.querySelector(selector)?.textContent ?? "";
-    window.versions = [];
-    const record = () => window.versions.push({ lately: text("#lately"), statuses: text("#statuses") });
-    new MutationObserver(record).observe(document.body, { subtree: true, childList: true, characterData: true });
-  });
-  // On a busy machine, a count can finish first.
-  for (const status of ["accepted", "rejected", "deferred", "withdrawn", "final"]) {
-    await node.post("spec-news", status);
-    await shows(tab, status, "#statuses");
-    const versions = await tab.evaluate(() => window.versions);
-    if (versions.some(({ lately, statuses }) => lately.includes(status) && !statuses.includes(status))) return;
-  }
-  assert.fail("each post appeared only together with its count");
 });
 
 test("the counts stay right when the token of the first page moves to another tenant", async () => {

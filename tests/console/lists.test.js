@@ -18,11 +18,11 @@ after(() => browser.close());
 
 const follow = (tab, name) => Promise.all([tab.waitForEvent("load"), tab.getByRole("link", { name }).click()]);
 
-test("a search by id reads on beyond the 10,000 artifacts of one request", async () => {
+test("filters, searches and counts cover all of many artifacts", async () => {
   await node.postMany(10_050, (number) => [`spec-${`${number}`.padStart(5, "0")}`, number % 5_020 ? "draft" : "rare"]);
   const tab = await open(browser, node, "/console/artifacts");
   const names = () => tab.locator("tbody th a").allInnerTexts();
-  await shows(tab, ["draft 10,047", "spec-10049", "100 of 10,050"]);
+  await shows(tab, ["draft 10,047", "spec-10049", "Rows 1 to 100 of 10,050"]);
   await follow(tab, "Next page");
   assert.deepEqual([(await names()).length, (await names())[0]], [100, "spec-09949"]);
   await tab.goto(`${node.url}/console/artifacts?status=rare`);

@@ -64,7 +64,7 @@ test("the page of an artifact does not go back when its stream comes from a node
 
 test("a change that does not exist yet appears, and moves on", async () => {
   const tab = await open(browser, ap, `/console/where?q=${pullRequest(7)}`);
-  await shows(tab, "Nothing found");
+  await shows(tab, "This node knows no step of this pull request");
   await us.direct("login", "Log in.", { pr_url: pullRequest(7) });
   await shows(tab, "and not merged");
   await cluster.merge("Log in (#7)", "green");

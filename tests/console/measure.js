@@ -43,9 +43,6 @@ async function fill(node) {
   }
 }
 
-/** The node caches lists until the next write, which would hide the cost of their scans. */
-const invalidateLists = (node) => node.post("load/spec-0", "draft");
-
 /** Each in a new profile with an empty cache. The browser has shown a line of text, so its own start does not count. `/readyz` is the baseline. */
 async function firstViews(browser, node, storageState) {
   for (const address of ["/readyz", ...ADDRESSES, SEARCH]) {
@@ -55,7 +52,6 @@ async function firstViews(browser, node, storageState) {
       const tab = await newTab(browser, { storageState });
       await tab.context().unrouteAll();
       await tab.goto(`${node.url}/healthz`);
-      await invalidateLists(node);
       await sleep(SETTLE_MS);
       await tab.goto(node.url + address);
       const painted = () => performance.getEntriesByName("first-contentful-paint")[0]?.startTime;
@@ -93,7 +89,6 @@ async function delays(what, tab, write) {
 
 /** The streams of open pages, without browsers: those would take the cores that the node is measured on. */
 async function openPages(node, cookie) {
-  await invalidateLists(node);
   const closing = new AbortController();
   const options = { headers: { accept: "text/event-stream", cookie }, signal: closing.signal };
   for (let page = 0; page < OPEN_PAGES; page++) {

@@ -1,7 +1,7 @@
 // The page of the cluster: a cut that the node is not told about, and the trial of `plimsoll dev`.
 
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { after, before, test } from "node:test";
 
@@ -116,6 +116,17 @@ test("the buttons of plimsoll dev cut a region off, the later status wins, and b
   await shows(tab, ["both sides survived", "in eu owner: ben kept", "in ap priority: high kept"], ".outcome");
   assert.deepEqual(await chosen(), ["ben", "high", "ben", "high", "ben", "high"]);
   assert.doesNotMatch(await tab.innerText(".outcome"), /Rejected/, "that was the first cut");
+
+  // A write after the cut is no rival of one during the cut.
+  await press("ap", "Cut off");
+  await press("ap", "Draft");
+  await shows(tab, "Draft", ".sides [data-key=ap] .answer");
+  await tab.getByRole("button", { name: "Reconnect ap" }).click();
+  await shows(tab, "All regions agree.", ".outcome");
+  const env = { PLIMSOLL_URL: new URL(address).origin, PLIMSOLL_TOKEN: "dev-token" };
+  execFileSync(BINARY, ["set", "web/specs/gift-wrapping", "Accepted"], { env });
+  await shows(tab, "Accepted", ".sides [data-key=ap] .answer");
+  await shows(tab, "All regions agree.", ".outcome");
 
   // The short tour has left the data of the other pages.
   for (const [page, text] of Object.entries({ packages: "history", directives: "login-flow", trunk: "Shorten" })) {

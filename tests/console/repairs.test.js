@@ -161,6 +161,18 @@ test("the activity page filters writes, and its command undoes exactly those", a
   await node.get("/projections/elsewhere");
 });
 
+test("the activity page has a tab, and ignores the spaces around a pasted name unless an id has them", async () => {
+  for (const id of ["pasted/a", "pasted b"]) await post(id, { status: "draft" }, JOB);
+  await visit("/artifacts");
+  await loading(() => tab.locator(".top").getByRole("link", { name: "Activity" }).click());
+  await shows(tab, "Activity", ".top [aria-current]");
+  await filter({ Author: "job ", "Id begins with": " pasted/" });
+  assert.deepEqual(await listed(), ["pasted/a"]);
+  assert.equal(await command("undo"), "plimsoll artifacts undo --author job --prefix pasted/");
+  await filter({ Author: "job ", "Id begins with": "pasted " });
+  assert.deepEqual(await listed(), ["pasted b"]);
+});
+
 test("an age becomes a time in the address and the command, and a text that is no time gets no command", async () => {
   await post("recent", { status: "draft" });
   await visit("/activity");

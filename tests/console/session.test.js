@@ -170,6 +170,11 @@ test("plimsoll dev prints an address that needs no sign-in, and tells a story", 
   await tab.goto(`${printed.console}/artifact?id=spec-remember-device`);
   await shows(tab, ["acme/auth#52 counts", "acme/auth#51 was replaced"]);
   await isSound(tab);
+  const links = await tab.getByRole("link", { name: "acme/auth#51" }).evaluateAll((all) => all.map((one) => one.href));
+  assert.ok(links.length > 1);
+  for (const link of links) assert.equal((await tab.goto(link)).status(), 200, link);
+  await shows(tab, ["acme/auth#51", "replaced, removed or undone", "Open it at github.com"]);
+  await isSound(tab);
   await tab.goto(`${printed.console}/where?q=acme/web%232`);
   await shows(tab, "Its own build failed");
   await tab.goto(`${printed.console}/packages`);

@@ -53,6 +53,14 @@ test("common statuses differ in colour, and only task lists have a bar", async (
   await isSound(tab);
 });
 
+test("a number after a status keeps its colour", async () => {
+  const [own] = (await Cluster.start()).nodes;
+  await own.post("builds/1", "Failed 137");
+  const other = await open(browser, own, "/console/artifacts");
+  assert.equal(await other.locator(".status.tone-refused").innerText(), "Failed 137");
+  await other.close();
+});
+
 test("the heading Earlier appears only below something later", async () => {
   await visit("/artifacts");
   assert.deepEqual(await texts(".period"), []);
@@ -98,13 +106,14 @@ test("a title is compared with the one on an older page of the history", async (
 
 test("a section gets its tab with its first data, and is in the footer until then", async () => {
   await visit("");
-  assert.deepEqual(await texts(".top nav a"), ["Artifacts", "Cluster"]);
+  assert.deepEqual(await texts(".top nav a"), ["Artifacts", "Activity", "Cluster"]);
   assert.deepEqual(await texts("#unused a"), ["Environments", "Trunk", "Directives", "Packages"]);
   await node.direct("login", "Log in.");
   await node.call("PUT", "/environments/staging", { commit: "acme/web@4f1c2e9" });
   node.push("site", "acme/web@4f1c2e9", { "index.html": "Hello" });
   await shows(tab, "Packages", ".top nav");
-  assert.deepEqual(await texts(".top nav a"), ["Artifacts", "Environments", "Directives", "Packages", "Cluster"]);
+  const tabs = ["Artifacts", "Activity", "Environments", "Directives", "Packages", "Cluster"];
+  assert.deepEqual(await texts(".top nav a"), tabs);
   await tab.getByRole("link", { name: "Trunk" }).click();
   await shows(tab, "Trunk", ".top [aria-current]");
 });

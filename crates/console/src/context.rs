@@ -1,4 +1,4 @@
-//! What a page is rendered from: the API, the fields of its address, the nodes, and the time.
+//! What a page is rendered from: the API, the fields of its address, the visitor's rights, the nodes, and the time.
 
 use std::time::Duration;
 
@@ -11,11 +11,13 @@ use plimsoll_wire::http::v1::{FreshnessState, HistoryEntry, NodeList};
 use crate::api::{Api, Read};
 use crate::form::Form;
 use crate::links::Url;
-use crate::{tabs, words};
+use crate::rights::Rights;
+use crate::{parts, tabs, words};
 
 pub(crate) struct Context {
     pub(crate) api: Api,
     pub(crate) query: Form,
+    pub(crate) rights: Rights,
     pub(crate) nodes: NodeList,
     pub(crate) now: UnixNanos,
     /// The addresses of the sections that have no data.
@@ -26,13 +28,20 @@ impl Context {
     /// `probe` is the parameter of `GET /nodes`.
     pub(crate) async fn read(api: Api, query: Form, probe: &str) -> Read<Self> {
         let nodes: NodeList = api.get(Url::new("/nodes").with("probe", probe)).await?;
-        let unused = tabs::unused(&api).await;
-        Ok(Self { api, query, now: parse(&nodes.time), nodes, unused })
+        let rights = Rights::of(&api)?;
+        let unused = if rights.is_only_for_projections { Vec::new() } else { tabs::unused(&api).await };
+        Ok(Self { api, query, rights, now: parse(&nodes.time), nodes, unused })
     }
 
-    /// Whether the node was started with `--only projections`. It then has only the first page, and those of artifacts and of the cluster.
+    /// Whether the node was started with `--only projections`, or the visitor's token can read nothing else. There is then only the first
+    /// page, and those of artifacts and of the cluster.
     pub(crate) fn has_only_projections(&self) -> bool {
-        self.api.console.app.runs_only_projections
+        self.api.console.app.runs_only_projections || self.rights.is_only_for_projections
+    }
+
+    /// A link to the pull request of an artifact. Without the ledger, only its forge knows more about it.
+    pub(crate) fn pull_request(&self, url: &str) -> Markup {
+        if self.has_only_projections() { parts::at_forge(url) } else { parts::pull_request(url) }
     }
 
     /// What the main search is called. Without a ledger in use, there are no changes to follow.

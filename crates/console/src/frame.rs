@@ -8,8 +8,9 @@ use crate::links::{self, Url};
 use crate::view::View;
 use crate::{assets, parts, regions};
 
-const SECTIONS: [(&str, View); 6] = [
+const SECTIONS: [(&str, View); 7] = [
     (links::ARTIFACTS, View::Artifacts),
+    (links::ACTIVITY, View::Activity),
     (links::ENVIRONMENTS, View::Environments),
     (links::TRUNK, View::Trunk),
     (links::DIRECTIVES, View::Directives),
@@ -77,7 +78,7 @@ impl Frame<'_> {
         document.into_string()
     }
 
-    /// The sections that this node serves.
+    /// The sections that this node serves to the visitor.
     fn sections(&self) -> impl Iterator<Item = (&'static str, View)> {
         let has_only_projections = self.context.is_some_and(Context::has_only_projections);
         SECTIONS.into_iter().filter(move |(_, view)| !has_only_projections || !view.shows_ledger())
@@ -163,9 +164,10 @@ impl Frame<'_> {
         let notice = |trouble: &str, consequence: Markup| {
             html! { p.notice { span.odd { (parts::icon("odd")) } " " b { (trouble) "." } " " (consequence) } }
         };
+        let shows_ledger = self.view.shows_ledger() && !context.has_only_projections();
         html! {
             @if let Some((trouble, consequence)) = regions::node_trouble(&context.nodes) { (notice(trouble, html! { (consequence) })) }
-            @if let Some(trouble) = regions::ledger_trouble(&context.nodes).filter(|_| self.view.shows_ledger()) {
+            @if let Some(trouble) = regions::ledger_trouble(&context.nodes).filter(|_| shows_ledger) {
                 (notice(trouble, regions::ledger_consequence(context)))
             }
         }
@@ -185,6 +187,9 @@ impl Frame<'_> {
                     "Not in use: "
                     @for (place, (path, view)) in unused.iter().enumerate() { @if place > 0 { ", " } a href=(path) { (view.section()) } }
                 }
+            }
+            @if let Some(readable) = self.context.and_then(|context| context.rights.readable.listed()) {
+                p #prefixes { "You see only the artifacts whose ids begin with " (parts::prefixes(readable)) "." }
             }
             @match self.visitor {
                 Visitor::SignedIn(name) => form method="post" action=(links::SIGN_OUT) {

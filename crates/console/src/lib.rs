@@ -7,7 +7,7 @@
 //! - `view` names the pages, and `pages` has their templates. They read through a `context`, and share `parts`, `status`, `links` and `words`.
 //! - `visit` turns a request into a page within its `frame`, which has the `tabs`; `live` sends that page again when it has changed.
 //! - `throttling` limits the time that updates take.
-//! - `session` has the cookie, and `assets` the stylesheet and the script.
+//! - `session` has the cookie, `rights` what its token allows, and `assets` the stylesheet and the script.
 
 mod api;
 mod assets;
@@ -23,6 +23,7 @@ mod page;
 mod pages;
 mod parts;
 mod regions;
+mod rights;
 mod session;
 mod shell;
 mod state;

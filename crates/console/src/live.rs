@@ -21,13 +21,12 @@ use plimsoll_server::http::app::stopped;
 use plimsoll_server::http::concurrency_limits::Permit;
 use plimsoll_server::http::response::event_stream;
 use plimsoll_server::http::scopes::Need;
-use plimsoll_server::projections::shared_scans::with_outdated_scans;
 use plimsoll_storage::Progress;
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep};
 
 use crate::histories::Signal;
-use crate::throttling::{PAUSE_MIN, Run, patience, with_busy_time};
+use crate::throttling::{PAUSE_MIN, Run, with_busy_time};
 use crate::view::View;
 use crate::visit::Visit;
 
@@ -81,8 +80,6 @@ struct Follower {
     histories: Vec<Box<dyn Signal>>,
     /// It keeps the probes running.
     contacts: Option<watch::Receiver<Contacts>>,
-    /// Set while the page shows an outdated list or count.
-    read_again_at: Option<Instant>,
     last: Option<Run>,
     /// The digest of the page that the browser has.
     sent: Option<blake3::Hash>,
@@ -97,17 +94,7 @@ impl Follower {
             (app.projections.watch_progress(), visit.api.console.ledger.as_ref().map(Consensus::watch_progress));
         let histories = visit.api.console.histories.watch(tenant);
         let contacts = app.cluster.as_ref().map(Cluster::probe);
-        Self {
-            artifacts,
-            ledger,
-            histories,
-            contacts,
-            read_again_at: None,
-            last: None,
-            sent: None,
-            _permit: permit,
-            visit,
-        }
+        Self { artifacts, ledger, histories, contacts, last: None, sent: None, _permit: permit, visit }
     }
 
     /// The first page comes at once: something may have changed since the browser loaded it. Only an older version is held back.
@@ -126,12 +113,8 @@ impl Follower {
                 continue;
             }
             let (begun, writes) = (Instant::now(), self.writes());
-            let rendering = with_outdated_scans(patience, self.visit.render());
-            let ((page, scans), mut took) = with_busy_time(rendering).await;
-            self.read_again_at = scans.read_again_at;
-            // The pages that have waited for one scan share its cost.
-            took += scans.waited / self.visit.api.console.live_pages.load(Ordering::Relaxed);
-            if self.visit.view.compares() {
+            let (page, mut took) = with_busy_time(self.visit.render()).await;
+            if self.visit.view.compares() || self.visit.view.lists_artifacts() {
                 // The work of other threads shows only in the wall time, which the open pages share.
                 took = took.max(begun.elapsed() / self.visit.api.console.live_pages.load(Ordering::Relaxed));
             }
@@ -163,13 +146,11 @@ impl Follower {
     async fn changed(&mut self) {
         let view = self.visit.view;
         let ledger = OptionFuture::from(self.ledger.as_mut().map(watch::Receiver::changed));
-        let scan_is_due = OptionFuture::from(self.read_again_at.map(sleep_until));
         let mut histories: FuturesUnordered<_> = self.histories.iter_mut().map(|history| history.changed()).collect();
         // The order does not matter: each branch has the same effect.
         tokio::select! {
             biased;
             Ok(()) = self.artifacts.changed(), if view.shows_artifacts() => {}
-            Some(()) = scan_is_due => {}
             Some(Ok(())) = ledger, if view.shows_ledger() => {}
             Some(Ok(())) = histories.next(), if view.shows_history() => {}
             () = sleep(if view == View::Cluster { CLUSTER_REFRESH } else { REFRESH }) => {}

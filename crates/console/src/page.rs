@@ -4,7 +4,8 @@ use http::StatusCode;
 use maud::{Markup, html};
 use plimsoll_wire::problem::{Kind, Problem};
 
-use crate::{links, parts};
+use crate::links::{self, Url};
+use crate::parts;
 
 pub(crate) struct Page {
     pub(crate) status: StatusCode,
@@ -45,6 +46,18 @@ impl Page {
             }
         };
         Self::state(status, title, &html! { (lead) }, &help)
+    }
+
+    /// The page for a visitor who is signed in, but whose token does not open `address`.
+    pub(crate) fn forbidden(problem: &Problem, address: &str) -> Self {
+        let help = html! {
+            p { (parts::detail(&problem.detail)) }
+            p {
+                a href=(links::HOME) { "Go to the first page" } ", or "
+                a href=(Url::new(links::SIGN_IN).with("next", address)) { "sign in with another token" } "."
+            }
+        };
+        Self::state(StatusCode::FORBIDDEN, "No access", &html! { "Your token cannot open this page." }, &help)
     }
 
     /// The form for a token, which leads on to `next`. `refusal` says what was wrong with the last one.

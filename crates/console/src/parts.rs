@@ -2,6 +2,7 @@
 //! around it.
 
 use maud::{Markup, html};
+use plimsoll_domain::id::ArtifactId;
 use plimsoll_ledger_domain::directives::PullRequestUrl;
 use plimsoll_ledger_domain::whereabouts::{CommitRef, PullRequestName};
 use plimsoll_ledger_wire::http::v1::Package;
@@ -14,6 +15,9 @@ pub(crate) const FIRST_POST: &str = "plimsoll set spec-login draft --title 'Log 
 pub(crate) const FIRST_TRACK: &str = "plimsoll track 'docs/adr/*.md'";
 pub(crate) const FIRST_DIRECTIVE: &str = "echo 'People log in without a password.' | plimsoll directives put login -";
 pub(crate) const FIRST_PUSH: &str = "plimsoll packages push site --producer ci --subject acme/web@4f1c2e9";
+
+/// A sentence names this many prefixes. A user may have hundreds.
+const PREFIXES_MAX: usize = 10;
 
 pub(crate) fn icon(name: &str) -> Markup {
     html! { svg.icon aria-hidden="true" { use href={ "#" (name) } {} } }
@@ -98,6 +102,17 @@ pub(crate) fn named_artifact(id: &str, title: Option<&str>) -> Markup {
 /// ` by ci`, after a fact whose author is known.
 pub(crate) fn author(name: Option<&str>) -> Markup {
     html! { @if let Some(name) = name { span.soft { " by " bdi { (name) } } } }
+}
+
+/// `shared/ or web/`.
+pub(crate) fn prefixes(prefixes: &[ArtifactId]) -> Markup {
+    html! {
+        @for (place, prefix) in prefixes.iter().take(PREFIXES_MAX).enumerate() {
+            @if place > 0 { " or " }
+            code { bdi { (prefix.as_str()) } }
+        }
+        @if prefixes.len() > PREFIXES_MAX { " or one of " (prefixes.len() - PREFIXES_MAX) " more prefixes" }
+    }
 }
 
 /// A link to an address that a user gave; only its text, unless that is on the web.

@@ -12,10 +12,10 @@ use axum::response::{Html, IntoResponse as _, Redirect, Response};
 use futures_util::future::OptionFuture;
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, StatusCode, header};
-use plimsoll_server::http::access::Scope;
 use plimsoll_server::http::api_token::session_secret;
 use plimsoll_server::http::error::ApiError;
 use plimsoll_server::http::issuers::refusal::Refusal;
+use plimsoll_server::http::scopes::Need;
 use plimsoll_wire::problem::Kind;
 use tokio::time::timeout;
 
@@ -42,7 +42,9 @@ pub(crate) fn identify(console: &Console, headers: &HeaderMap) -> (Visitor, Head
     let mut secrets =
         cookies.filter_map(|cookie| cookie.trim_ascii().strip_prefix(COOKIE.as_bytes())?.strip_prefix(b"="));
     let credentials = secrets.next().map(bearer);
-    let holder = credentials.as_ref().and_then(|credentials| console.sessions.identify(credentials, Scope::Read).ok());
+    let holder = credentials
+        .as_ref()
+        .and_then(|credentials| console.sessions.identify(credentials, Need::READ_PROJECTIONS).ok());
     match (credentials, holder) {
         (Some(credentials), Some((_, name))) => (Visitor::SignedIn(name.into()), credentials),
         // Cookies ignore the port, so this one may be of another cluster on the same machine.
@@ -82,7 +84,8 @@ pub(crate) async fn read_form(head: &Parts, body: Body) -> Result<Form, ApiError
 /// The value of the cookie for a token, or the sentence with which the form refuses it.
 async fn session_of(console: &Console, token: &str) -> Result<String, String> {
     OptionFuture::from(console.sessions.awaited_keys(&bearer(token.as_bytes()))).await;
-    let check = |secret: String| console.sessions.identify(&bearer(secret.as_bytes()), Scope::Read).map(|_| secret);
+    let check =
+        |secret: String| console.sessions.identify(&bearer(secret.as_bytes()), Need::READ_PROJECTIONS).map(|_| secret);
     let secret = match console.sessions.issuers().verify(token.as_bytes()) {
         Err(Refusal::Unknown) => session_secret(token),
         // An API token may have the form of a JWT.
@@ -100,7 +103,9 @@ async fn session_of(console: &Console, token: &str) -> Result<String, String> {
         Ok(_) => token.to_owned(),
     };
     let refusal = |error: ApiError| match error.problem.known_kind() {
-        Some(Kind::Forbidden) => "This token may not read. The console needs a token with the scope read.",
+        Some(Kind::Forbidden) => {
+            "This token may not read. The console needs a token with the scope read or projections:read."
+        }
         _ if token.contains(':') => {
             "This token is not known here. Enter only the secret, without the tenant and the scopes."
         }

@@ -60,9 +60,10 @@ const TONES: [(&str, &[&str]); 5] = [
     ),
 ];
 
-/// The class that gives a group its colour.
+/// The class that gives a group its colour. `failed 137` has that of `failed`.
 pub(crate) fn tone(group: &str) -> Option<&'static str> {
-    TONES.iter().find(|(_, groups)| groups.contains(&group)).map(|(class, _)| *class)
+    let words = group.split(|letter: char| letter.is_ascii_digit()).next()?.trim_end_matches([' ', '+', '-']);
+    TONES.iter().find(|(_, groups)| groups.contains(&words)).map(|(class, _)| *class)
 }
 
 /// The status as it was written.

@@ -1,11 +1,9 @@
 //! Limits the processor time that keeps open pages current.
 
-use std::cell::Cell;
 use std::future::poll_fn;
 use std::pin::pin;
 use std::time::Duration;
 
-use plimsoll_server::projections::shared_scans::Outdated;
 use tokio::time::{Instant, sleep};
 
 /// From this many writes a second, the node counts as busy.
@@ -24,32 +22,18 @@ const PAUSE_MAX: Duration = Duration::from_secs(30);
 /// A pause is computed again this often.
 const PAUSE_STEP: Duration = Duration::from_secs(1);
 
-tokio::task_local! {
-    /// The time that the enclosing [`with_busy_time`] has added up so far.
-    static BUSY: Cell<Duration>;
-}
-
 /// Runs a future, and adds up the time of its polls. Its wall time would include the work of all other pages that woke with it.
 pub(crate) async fn with_busy_time<Output>(future: impl Future<Output = Output>) -> (Output, Duration) {
     let mut future = pin!(future);
+    let mut busy = Duration::ZERO;
     let output = poll_fn(|context| {
         let begun = Instant::now();
         let polled = future.as_mut().poll(context);
-        add_busy_time(begun.elapsed());
+        busy += begun.elapsed();
         polled
-    });
-    BUSY.scope(Cell::default(), async { (output.await, BUSY.with(Cell::get)) }).await
-}
-
-/// Adds to the time of the enclosing [`with_busy_time`], if there is one.
-fn add_busy_time(time: Duration) {
-    let _ = BUSY.try_with(|busy| busy.set(busy.get() + time));
-}
-
-/// How long to wait before an outdated list or count is scanned again for open pages. The scans have a share of time of their own, so that a slow one does
-/// not hold back the other parts of a page.
-pub(crate) fn patience(Outdated { cost, age, writes, scans }: Outdated) -> Duration {
-    pause(cost, scans, writes, age).saturating_sub(age).min(PAUSE_STEP)
+    })
+    .await;
+    (output, busy)
 }
 
 /// One rendering of a page.

@@ -6,6 +6,7 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::response::Redirect;
 use http::request::Parts;
+use plimsoll_server::http::access::Scope;
 use plimsoll_server::http::error::ApiError;
 use plimsoll_server::http::trial::{Action, Choice, STATUSES, Side};
 use plimsoll_wire::problem::Kind;
@@ -18,6 +19,8 @@ pub(crate) async fn post(State(console): State<Arc<Console>>, head: Parts, body:
     let Some(trial) = console.app.requests.trial.get() else {
         return Err(ApiError::new(Kind::NoSuchRoute, "only the nodes of `plimsoll dev` let you try a partition"));
     };
+    let (_, credentials) = session::identify(&console, &head.headers);
+    console.sessions.authorize(&credentials, Scope::Admin)?;
     let form = session::read_form(&head, body).await?;
     let sides = trial.sides().await.map_err(|failed| ApiError::not_ready(failed.reason))?;
     let acting = if let Some(action) = action(&form, &sides) {

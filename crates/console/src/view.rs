@@ -2,6 +2,7 @@
 
 use http::StatusCode;
 use maud::html;
+use plimsoll_server::http::access::Scope;
 
 use crate::api::Read;
 use crate::context::Context;
@@ -66,7 +67,8 @@ impl View {
     pub(crate) const fn section(self) -> &'static str {
         match self {
             Self::Home | Self::Where => "Where is my change?",
-            Self::Artifacts | Self::Artifact | Self::Activity | Self::Replicas => "Artifacts",
+            Self::Artifacts | Self::Artifact | Self::Replicas => "Artifacts",
+            Self::Activity => "Activity",
             Self::Directives | Self::Directive | Self::Folder | Self::Revisions | Self::Revision => "Directives",
             Self::Packages | Self::Package => "Packages",
             Self::Environments | Self::Environment | Self::Compare => "Environments",
@@ -94,6 +96,11 @@ impl View {
         )
     }
 
+    /// Whether it lists or counts artifacts, which other tasks may do for it.
+    pub(crate) const fn lists_artifacts(self) -> bool {
+        matches!(self, Self::Home | Self::Where | Self::Artifacts)
+    }
+
     /// Whether it compares commits, which other threads do in a large history.
     pub(crate) const fn compares(self) -> bool {
         matches!(self, Self::Home | Self::Environments | Self::Environment | Self::Compare | Self::Trunk)
@@ -109,6 +116,11 @@ impl View {
     }
 
     pub(crate) async fn page(self, context: &Context) -> Read<Page> {
+        // Some pages would show a part that is refused as an empty one.
+        if context.rights.is_only_for_projections && self.shows_ledger() && !self.shows_artifacts() {
+            let api = &context.api;
+            api.console.sessions.authorize(&api.headers, Scope::Read).map_err(|error| error.problem)?;
+        }
         match self {
             Self::Where if context.query.trimmed("q").is_some() => whereabouts::page(context).await,
             Self::Home | Self::Where => home::page(context).await,

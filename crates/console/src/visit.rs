@@ -10,7 +10,7 @@ use futures_util::{StreamExt as _, stream};
 use http::request::Parts;
 use http::{HeaderValue, StatusCode, header};
 use maud::{PreEscaped, html};
-use plimsoll_domain::id::ArtifactId;
+use plimsoll_domain::id::{ArtifactId, TenantId};
 use plimsoll_domain::projection::Token;
 use plimsoll_server::http::access::Caller;
 use plimsoll_server::http::error::ApiError;
@@ -135,10 +135,16 @@ impl Visit {
 
     /// On the page of an artifact, its version at this node.
     async fn artifact_version(&self) -> Option<Token> {
+        let (tenant, id) = self.artifact()?;
+        Some(self.api.console.app.projections.version(&tenant, &id).await.ok()??.token)
+    }
+
+    /// On the page of an artifact, its tenant and its id, if the visitor may read it.
+    fn artifact(&self) -> Option<(TenantId, ArtifactId)> {
         let id = ArtifactId::parse(self.query.get("id").filter(|_| self.view == View::Artifact)?).ok()?;
         let reader = self.api.reader().ok()?;
         reader.check(&id).ok()?;
-        Some(self.api.console.app.projections.version(&reader.caller.tenant, &id).await.ok()??.token)
+        Some((reader.caller.tenant, id))
     }
 
     /// Whether the browser shows a newer version of the artifact than this node has. Behind a load balancer, a page and its stream come
@@ -151,8 +157,8 @@ impl Visit {
         if freshness::of_node(app).staleness.is_some_and(|staleness| staleness < age) {
             return false;
         }
-        // A visitor whose token was removed gets the form to sign in.
-        self.api.caller().is_ok() && self.artifact_version().await.is_none_or(|version| version.is_older_than(shown))
+        // A visitor who may no longer read the artifact is told so at once.
+        self.artifact().is_some() && self.artifact_version().await.is_none_or(|version| version.is_older_than(shown))
     }
 
     fn page_of(&self, problem: &Problem) -> Page {
@@ -162,12 +168,12 @@ impl Visit {
         if self.view == View::SignIn {
             return Page::sign_in(StatusCode::OK, self.query.get("next").unwrap_or(links::HOME), None);
         }
+        if problem.status == 403 && matches!(self.visitor, Visitor::SignedIn(_)) {
+            return Page::forbidden(problem, &self.address);
+        }
         let refusal = "Your token is no longer accepted: it has expired, or was removed from the node. Sign in again, and you are back on this page.";
-        let had_session = match self.visitor {
-            // The token of an open page has ended.
-            Visitor::SignedIn(_) => problem.status == 401,
-            _ => self.visitor == Visitor::Refused,
-        };
+        // A visitor is still signed in if the token has ended while the page was open.
+        let had_session = matches!(self.visitor, Visitor::SignedIn(_) | Visitor::Refused);
         Page::sign_in(StatusCode::UNAUTHORIZED, &self.address, had_session.then_some(refusal))
     }
 

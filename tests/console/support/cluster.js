@@ -94,12 +94,12 @@ class Node {
     return this.call("POST", "/projections/transitions", transition);
   }
 
-  /** Posts artifacts in batches. `transition` gives the id and the status of each. */
+  /** Posts artifacts in batches. `transition` gives the id, the status and any other fields of each. */
   async postMany(count, transition) {
     for (let first = 0; first < count; first += 5_000) {
       const lines = Array.from({ length: Math.min(5_000, count - first) }, (_, place) => {
-        const [artifact_id, status] = transition(first + place);
-        return JSON.stringify({ artifact_id, transition_id: crypto.randomUUID(), status, produced_refs: [] });
+        const [artifact_id, status, fields] = transition(first + place);
+        return JSON.stringify({ artifact_id, transition_id: crypto.randomUUID(), status, ...fields });
       });
       await this.call("POST", "/projections/transitions/batch", lines.join("\n"), {
         "content-type": "application/x-ndjson",

@@ -10,13 +10,14 @@ use plimsoll_domain::changelog::Change;
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 use plimsoll_wire::http::v1::LoggedWrite;
 
-use self::latest::Latest;
+use self::latest::{Depth, Latest};
 use self::selection::Selection;
 use super::{amendments, history};
 use crate::api::Read;
 use crate::context::Context;
 use crate::links::{self, Url};
 use crate::page::Page;
+use crate::rights::Rights;
 use crate::{parts, words};
 
 const TITLE: &str = "Activity";
@@ -28,7 +29,7 @@ pub(crate) fn lasting_address(context: &Context) -> Option<Url> {
 }
 
 pub(crate) async fn page(context: &Context) -> Read<Page> {
-    let selection = match Selection::of(context) {
+    let mut selection = match Selection::of(context) {
         Ok(selection) => selection,
         Err(text) => {
             let help = " is not a time. Enter an age such as 90m or 2d, or a time in UTC such as 2026-04-24 14:00.";
@@ -38,7 +39,16 @@ pub(crate) async fn page(context: &Context) -> Read<Page> {
     let Ok(before) = context.query.get("page").map(Timestamp::parse).transpose() else {
         return Ok(refused(context, &html! { "This address names no page. Filter again to get the first one." }));
     };
-    let latest = match latest::read(&context.api, &selection, before).await {
+    let depth = Depth::of(&context.query);
+    let mut latest = latest::read(&context.api, &selection, before, depth).await;
+    for trimmed in selection.trimmed() {
+        if latest.as_ref().is_ok_and(|latest| !latest.writes.is_empty()) {
+            break;
+        }
+        selection = trimmed;
+        latest = latest::read(&context.api, &selection, before, depth).await;
+    }
+    let latest = match latest {
         Err(problem) if matches!(problem.status, 400 | 422) => {
             return Ok(refused(context, &parts::detail(&problem.detail)));
         }
@@ -50,15 +60,22 @@ pub(crate) async fn page(context: &Context) -> Read<Page> {
         @if !latest.is_complete {
             p.notice {
                 span.odd { (parts::icon("odd")) } " " b { "Writes may be missing." } " This page searches only the latest part of the log. "
-                code { "plimsoll artifacts log" } " searches all of it."
+                @match depth {
+                    Depth::Recent => a href=(Depth::Further.added_to(selection.address().with_some("page", before))) { "Search further" },
+                    Depth::Further => { code { "plimsoll artifacts log" } " searches all of it." },
+                }
             }
         }
         @if latest.writes.is_empty() {
-            p.nothing { @if selection.is_everything() { "There are no writes to show." } @else { "No write matches." } }
+            p.nothing {
+                @if !latest.is_complete { "No write matches so far." }
+                @else if selection.is_everything() { "There are no writes to show." }
+                @else { "No write matches." }
+            }
         } @else {
-            (commands(&selection, &latest, before))
+            (commands(&context.rights, &selection, &latest, before))
             ol #writes .rows.close { @for write in &latest.writes { (row(context, &selection, write)) } }
-            (parts::more(selection.address(), next.as_deref(), "Older writes"))
+            (parts::more(depth.added_to(selection.address()), next.as_deref(), "Older writes"))
         }
     };
     Ok(Page::new(TITLE, main))
@@ -95,21 +112,33 @@ fn head(context: &Context) -> Markup {
 }
 
 /// A command is left out if the page shows that it would change nothing.
-fn commands(selection: &Selection<'_>, latest: &Latest, before: Option<Timestamp>) -> Markup {
+fn commands(rights: &Rights, selection: &Selection<'_>, latest: &Latest, before: Option<Timestamp>) -> Markup {
+    let Rights { repairable, readable, .. } = rights;
+    let prefix = selection.prefix.unwrap_or_default();
+    if repairable.below(prefix).is_empty() || selection.artifact.is_some_and(|id| !repairable.covers(id)) {
+        return html! {};
+    }
     if selection.is_everything() {
         return html! { p.nothing.soft { "Filter the writes to get the command that undoes them." } };
     }
     // The page also lists the writes of others that the author has changed, but no command selects those.
     let selected = Vec::from_iter(latest.writes.iter().filter(|write| {
-        UnixNanos::from_rfc3339(&write.accepted_at)
-            .is_some_and(|time| selection.includes(write.author.as_deref(), time))
+        repairable.covers(&write.artifact_id)
+            && UnixNanos::from_rfc3339(&write.accepted_at)
+                .is_some_and(|time| selection.includes(write.author.as_deref(), time))
     }));
     let undone = selected.iter().filter(|write| write.amendments.undone.is_some()).count();
     let shows_all = latest.is_complete && latest.next.is_none() && before.is_none();
+    let lists_others = selection.artifact.is_none() && readable.below(prefix) != repairable.below(prefix);
     let command = |verb: &str, heading: &str| {
         let command = selection.command(verb);
         html! {
-            li id=(verb) { h2.what { (heading) } p.fact.command { (parts::command(command.text(), &format!("the command {verb}"))) } }
+            li id=(verb) {
+                h2.what { (heading) } p.fact.command { (parts::command(command.text(), &format!("the command {verb}"))) }
+                @if let Some(prefixes) = repairable.listed().filter(|_| lists_others) {
+                    p.fact.soft.after { "With your token, it changes only the artifacts whose ids begin with " (parts::prefixes(prefixes)) "." }
+                }
+            }
         }
     };
     html! {
@@ -123,7 +152,7 @@ fn commands(selection: &Selection<'_>, latest: &Latest, before: Option<Timestamp
 fn row(context: &Context, selection: &Selection<'_>, write: &LoggedWrite) -> Markup {
     let change = history::change_of(write);
     let (what, content) = match write.transition_id {
-        Some(_) => (kind_of(&change), history::description(&change)),
+        Some(_) => (kind_of(&change), history::description(context, &change)),
         None => ("Deletion", html! { "Deleted" }),
     };
     let since_then = Selection { since: Some(change.posted_at), ..*selection };

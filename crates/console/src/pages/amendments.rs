@@ -14,7 +14,7 @@ pub(super) fn struck_if_undone(content: &Markup, amendments: &Amendments) -> Mar
 
 /// A line for each amendment, the earliest first.
 pub(super) fn notes(context: &Context, amendments: &Amendments) -> Markup {
-    let Amendments { undone, redone, erased, backdated, resolved } = amendments;
+    let Amendments { undone, redone, undone_earlier, redone_earlier, erased, backdated, resolved } = amendments;
     let mut notes = Vec::new();
     for (amendment, word, rest) in [
         (undone, "undone", ""),
@@ -23,6 +23,9 @@ pub(super) fn notes(context: &Context, amendments: &Amendments) -> Markup {
         (resolved, "resolved", " in a repeat"),
     ] {
         notes.extend(amendment.as_ref().map(|amendment| (amendment, html! { span.pill { (word) } (rest) })));
+    }
+    for (amendments, words) in [(undone_earlier, "earlier undone"), (redone_earlier, "earlier redone")] {
+        notes.extend(amendments.iter().map(|amendment| (amendment, html! { (words) })));
     }
     let mut erasures: Vec<(&Amendment, Vec<&str>)> = Vec::new();
     for (field, amendment) in erased {

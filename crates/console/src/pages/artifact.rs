@@ -8,9 +8,7 @@ use maud::{Markup, html};
 use plimsoll_domain::changelog::ChangedRef;
 use plimsoll_domain::projection::REMOVED;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_wire::http::v1::{
-    Conflict, Conflicts, HistoryPage, LoggedWrite, ProducedRef, Projection, Retirement, WritePage,
-};
+use plimsoll_wire::http::v1::{Conflict, Conflicts, HistoryPage, LoggedWrite, Projection, Retirement, WritePage};
 
 use super::history::{self, produced_ref};
 use super::{attributes, stays};
@@ -138,7 +136,7 @@ async fn retired(context: &Context, retirement: &Retirement, history: &HistoryPa
             @if let Some(author) = author { " by " bdi { (author) } }
         }))
         ol.rows {
-            @if !history.items.is_empty() {
+            @if !history.items.is_empty() && context.rights.repairable.covers(id) {
                 @let undelete = Command::new("artifacts undelete").argument(id);
                 li #undelete { h2.what { "Bring it back" } p.fact.command { (parts::command(undelete.text(), "the command")) } }
             }
@@ -160,7 +158,9 @@ async fn undone(context: &Context, id: &str, history: &HistoryPage) -> Read<Page
     let main = html! {
         (head(id, None, None, &html! { "Each write that gave it a status was undone, so it looks deleted." }))
         ol.rows {
-            li #redo { h2.what { "Bring it back" } p.fact.command { (parts::command(redo.text(), "the command")) } }
+            @if context.rights.repairable.covers(id) {
+                li #redo { h2.what { "Bring it back" } p.fact.command { (parts::command(redo.text(), "the command")) } }
+            }
             (history_rows(context, id, history).await?)
         }
     };
@@ -183,8 +183,8 @@ fn refs(context: &Context, artifact: &Projection) -> Markup {
                 li {
                     (context.when(produced.created_at, None))
                     span.fact {
-                        @if is_removed(produced) { s.soft { (produced_ref(*produced)) } " " span.pill.closed { "removed" } }
-                        @else { (produced_ref(*produced)) }
+                        @if is_removed(produced) { s.soft { (produced_ref(context, *produced)) } " " span.pill.closed { "removed" } }
+                        @else { (produced_ref(context, *produced)) }
                     }
                 }
             }
@@ -194,11 +194,6 @@ fn refs(context: &Context, artifact: &Projection) -> Markup {
             }
         }
     }
-}
-
-/// A side of a conflict leads to its forge: this node no longer connects the replaced one with a change.
-fn disputed(produced: &ProducedRef) -> Markup {
-    if let ProducedRef::Resolved { url, .. } = produced { parts::at_forge(url) } else { produced_ref(produced.into()) }
 }
 
 async fn history_rows(context: &Context, id: &str, page: &HistoryPage) -> Read<Markup> {
@@ -235,12 +230,12 @@ fn conflict_row(context: &Context, conflict: &Conflict) -> Markup {
             h2.what.odd { (parts::icon("odd")) " Conflict" } " " (context.stamped(stamp_of(conflict)))
             div.fact {
                 p { b { "It has " (kind_of(conflict)) } }
-                p { "Two nodes each accepted a write before they heard of the other. " (outcome(conflict)) }
+                p { "Two nodes each accepted a write before they heard of the other. " (outcome(context, conflict)) }
             }
             @if let Conflict::ResolvedTwice { stands, stands_by, lost, lost_by } = conflict {
                 ol.lines {
-                    li { (context.stamped(&stands_by.stamp)) span.fact { (disputed(stands)) " counts" } }
-                    li { (context.stamped(&lost_by.stamp)) span.fact { (disputed(lost)) " was replaced. Close it if it is not needed." } }
+                    li { (context.stamped(&stands_by.stamp)) span.fact { (produced_ref(context, stands.into())) " counts" } }
+                    li { (context.stamped(&lost_by.stamp)) span.fact { (produced_ref(context, lost.into())) " was replaced. Close it if it is not needed." } }
                 }
             }
         }
@@ -262,10 +257,10 @@ pub(super) const fn kind_of(conflict: &Conflict) -> &'static str {
     }
 }
 
-pub(super) fn outcome(conflict: &Conflict) -> Markup {
+pub(super) fn outcome(context: &Context, conflict: &Conflict) -> Markup {
     match conflict {
         Conflict::ResolvedTwice { stands, lost, .. } => {
-            html! { (disputed(stands)) " came later, and replaces " (disputed(lost)) "." }
+            html! { (produced_ref(context, stands.into())) " came later, and replaces " (produced_ref(context, lost.into())) "." }
         }
         Conflict::IdUsedTwice { lost, .. } => html! {
             "The later one with the id " code { (lost.transition_id) } " was dropped."

@@ -2,40 +2,43 @@
 
 mod groups;
 mod options;
+mod paging;
 mod selection;
 mod table;
 mod values;
 
-use std::collections::BTreeSet;
-
 use maud::{Markup, html};
-use plimsoll_domain::projection::{ATTRIBUTES_MAX, REMOVED};
+use plimsoll_domain::projection::{REMOVED, status_group};
 use plimsoll_wire::http::v1::{AttributeValues, ProjectionPage, ProjectionSummary, StatusGroups};
 
-use self::selection::{Field, Order, Selection, Test};
+use self::groups::{Groups, NamedGroups};
+use self::options::Names;
+use self::paging::{Place, ROWS};
+use self::selection::{Field, Selection, Test};
 use crate::api::{Api, Read};
 use crate::context::Context;
 use crate::links::{self, Url};
 use crate::page::Page;
-use crate::{parts, words};
+use crate::parts;
 
-const ROWS: usize = 100;
-
-/// By id, a page of the API covers 10,000 artifacts at most. So a search covers 200,000 before it offers to go on.
-/// Large attributes also end a page of the API early.
+/// Large attributes end a page of the API early, so one page of the list may take several.
 const READS_MAX: usize = 20;
 
-/// The most spellings that the form offers.
-const SPELLINGS_MAX: usize = 200;
+/// The most groups that the form offers.
+const OFFERED_GROUPS_MAX: usize = 200;
 
 /// More folders are folded away, so that the page begins with the artifacts.
 const OPEN_FOLDERS_MAX: usize = 12;
 
-/// One page of the list. Its items have only the attributes that have a column.
-struct Rows {
+/// All that a page of the list shows.
+struct Listing {
+    groups: Groups,
+    /// Its items have only the attributes that have a column.
     page: ProjectionPage,
-    /// The names of their other attributes: at most as many as one artifact can be given.
-    other_names: BTreeSet<String>,
+    /// How many artifacts all pages have together.
+    total: u64,
+    names: Names,
+    values: Option<AttributeValues>,
 }
 
 pub(crate) async fn page(context: &Context) -> Read<Page> {
@@ -46,7 +49,7 @@ pub(crate) async fn page(context: &Context) -> Read<Page> {
 
 /// The counts of all artifacts by status, as links to the list; `None` if there are no artifacts.
 pub(super) async fn counts(context: &Context) -> Read<Option<Markup>> {
-    let groups: StatusGroups = context.api.get(Url::new("/status-groups")).await?;
+    let groups = Groups::read(&context.api, &Selection::default()).await?;
     Ok((!groups.items.is_empty()).then(|| groups::tiles(context, None, &groups)))
 }
 
@@ -55,83 +58,91 @@ pub(super) async fn search(context: &Context, text: &str) -> Read<Page> {
     list(context, Selection { search: Some(text), ..Selection::default() }).await
 }
 
+/// The groups of statuses that a text from the main search names.
+pub(super) async fn named_groups(context: &Context, text: &str) -> Read<NamedGroups> {
+    NamedGroups::read(&context.api, &Selection { search: Some(text), ..Selection::default() }).await
+}
+
 /// The first artifacts whose id, title or attributes contain each word of a text. Removed documents count only if no others match.
 pub(super) async fn matching(context: &Context, text: &str) -> Read<Vec<ProjectionSummary>> {
     let selection = Selection { search: Some(text), ..Selection::default() };
-    let present = first_page(context, selection).await?;
-    if present.is_empty() {
-        first_page(context, Selection { conditions: &[Test::Group.of(REMOVED)], ..selection }).await
-    } else {
-        Ok(present)
+    let present = rows(&context.api, &selection, None).await?.items;
+    if !present.is_empty() {
+        return Ok(present);
+    }
+    Ok(rows(&context.api, &Selection { conditions: &[Test::Group.of(REMOVED)], ..selection }, None).await?.items)
+}
+
+/// A search that matches only statuses lists the artifacts that have them.
+async fn list(context: &Context, selection: Selection<'_>) -> Read<Page> {
+    let api = &context.api;
+    let place = Place::of(&context.query);
+    let named = NamedGroups::read(api, &selection).await?;
+    let groups = Groups::read(api, &selection).await?;
+    if groups.all == 0 && !named.is_empty() {
+        let selection = Selection { search: None, conditions: &named.added_to(&selection), ..selection };
+        let listing = Listing::read(api, &selection, &place, Groups::read(api, &selection).await?).await?;
+        return Ok(listing.render(context, &selection, &place, &NamedGroups::default()));
+    }
+    Ok(Listing::read(api, &selection, &place, groups).await?.render(context, &selection, &place, &named))
+}
+
+impl Listing {
+    async fn read(api: &Api, selection: &Selection<'_>, place: &Place<'_>, groups: Groups) -> Read<Self> {
+        let page = rows(api, selection, place.start).await?;
+        let total = if place.start.is_none() && page.next.is_none() {
+            page.items.len() as u64
+        } else if selection.filters_by_status() {
+            api.get::<StatusGroups>(selection.total_url()).await?.total.unwrap_or_default()
+        } else {
+            groups.all
+        };
+        Ok(Self {
+            groups,
+            page,
+            total,
+            names: Names::read(api, selection).await?,
+            values: values::read(api, selection).await?,
+        })
+    }
+
+    fn render(&self, context: &Context, selection: &Selection<'_>, place: &Place<'_>, named: &NamedGroups) -> Page {
+        let Self { groups, page, total, names, values } = self;
+        let paging = paging::line(selection, place, page, *total);
+        let main = html! {
+            header.head.with { h1.path { (path(selection)) } (form(selection, groups)) }
+            (folders(selection, &groups.folders))
+            (options::filters(selection))
+            (named.links(selection))
+            (options::warnings(&page.warnings))
+            @if !groups.items.is_empty() { (groups::tiles(context, Some(selection), groups)) }
+            @if !groups.items.is_empty() || selection.offered.is_some() {
+                (values::fields(selection, names))
+                (values::offers(selection, groups, values.as_ref()))
+            }
+            @if !page.items.is_empty() {
+                (options::columns(selection, names, place))
+                @if place.start.is_some() { (paging) }
+                (table::table(context, selection, &page.items))
+                (paging)
+            } @else if place.start.is_some() && *total > 0 {
+                div.state { p.lead { "The list now ends before this page." } }
+                (paging)
+            } @else {
+                (nothing(context, selection, groups))
+            }
+        };
+        Page::new("Artifacts", main)
     }
 }
 
-async fn first_page(context: &Context, selection: Selection<'_>) -> Read<Vec<ProjectionSummary>> {
-    let found = match read(&context.api, &selection, None).await {
-        // There are too many for an order by time.
-        Err(problem) if problem.status == 400 => {
-            read(&context.api, &Selection { order: Order::Id, ..selection }, None).await
-        }
-        found => found,
-    };
-    Ok(found?.page.items)
-}
-
-async fn list(context: &Context, selection: Selection<'_>) -> Read<Page> {
-    let groups: StatusGroups = context.api.get(selection.groups_url()).await?;
-    let selection = selection.with_supported_order(&groups);
-    let rows = read(&context.api, &selection, context.query.get("page")).await?;
-    let values = values::read(&context.api, &selection).await?;
-    Ok(render(context, selection, &groups, &rows, values.as_ref()))
-}
-
-fn render(
-    context: &Context,
-    selection: Selection<'_>,
-    groups: &StatusGroups,
-    rows: &Rows,
-    values: Option<&AttributeValues>,
-) -> Page {
-    let Rows { page, other_names } = rows;
-    let main = html! {
-        header.head.with { h1.path { (path(&selection)) } (form(&selection, groups)) }
-        (folders(&selection, groups))
-        (options::filters(&selection))
-        (options::warnings(&page.warnings))
-        @if !groups.complete {
-            p.notice {
-                span.odd { (parts::icon("odd")) } " " b { "The counts are incomplete." }
-                " There are more than 250,000 artifacts here, so the list is ordered by id. Choose a folder to get exact counts and the order by time."
-            }
-        }
-        @if !groups.items.is_empty() { (groups::tiles(context, Some(&selection), groups)) }
-        @if !groups.items.is_empty() || selection.offered.is_some() {
-            (values::fields(&selection, other_names))
-            (values::offers(&selection, groups, values))
-        }
-        @if page.items.is_empty() {
-            (nothing(&selection, groups, page))
-        } @else {
-            (options::columns(&selection, other_names, context.query.get("page")))
-            (table::table(context, &selection, groups, &page.items))
-        }
-        (shown(&selection, groups, page))
-    };
-    Page::new("Artifacts", main)
-}
-
-async fn read(api: &Api, selection: &Selection<'_>, start: Option<&str>) -> Read<Rows> {
-    let mut other_names = BTreeSet::new();
+async fn rows(api: &Api, selection: &Selection<'_>, start: Option<&str>) -> Read<ProjectionPage> {
     let mut found = ProjectionPage { next: start.map(str::to_owned), ..ProjectionPage::default() };
     for _ in 0..READS_MAX {
         let url = selection.list_url().with("limit", ROWS - found.items.len()).with_some("page", found.next);
         let page: ProjectionPage = api.get(url).await?;
         for mut item in page.items {
-            for (name, _) in item.attributes.extract_if(.., |name, _| !selection.columns.contains(name)) {
-                if other_names.len() < ATTRIBUTES_MAX {
-                    other_names.insert(name);
-                }
-            }
+            item.attributes.retain(|name, _| selection.columns.contains(name));
             found.items.push(item);
         }
         found.next = page.next;
@@ -140,7 +151,7 @@ async fn read(api: &Api, selection: &Selection<'_>, start: Option<&str>) -> Read
             break;
         }
     }
-    Ok(Rows { page: found, other_names })
+    Ok(found)
 }
 
 /// `Artifacts / web / docs / adr`, with links to all but the last.
@@ -154,29 +165,30 @@ fn path(selection: &Selection<'_>) -> Markup {
     }
 }
 
-fn form(selection: &Selection<'_>, groups: &StatusGroups) -> Markup {
-    let of_group = groups.items.iter().filter(|item| !selection.has(Test::Group) || selection.lists_group(&item.group));
-    let mut spellings: Vec<&str> =
-        of_group.flat_map(|item| &item.spellings).map(String::as_str).take(SPELLINGS_MAX).collect();
-    let chosen = selection.only(Test::Status);
-    spellings.extend(chosen.filter(|chosen| !spellings.contains(chosen)));
+fn form(selection: &Selection<'_>, groups: &Groups) -> Markup {
+    let mut offered = Vec::from_iter(groups.items.iter().take(OFFERED_GROUPS_MAX).map(|item| item.group.as_str()));
+    let chosen = selection.only(Test::Group).map(status_group);
+    let chosen = chosen.as_deref();
+    offered.extend(chosen.filter(|chosen| !offered.contains(chosen)));
+    // The filters below the form name any other choice among the statuses.
+    let no_group = if chosen.is_none() && selection.filters_by_status() { "Chosen statuses" } else { "All statuses" };
     let hidden = [
         ("prefix", selection.prefix.map(str::to_owned)),
-        ("order", selection.order.parameter()),
+        ("order", selection.order.unless_default()),
         ("show", selection.show()),
         ("values", selection.offered.map(Field::parameter)),
     ];
-    let conditions = selection.conditions.iter().filter(|condition| condition.test != Test::Status || chosen.is_none());
+    let conditions = selection.conditions.iter().filter(|condition| condition.test != Test::Group || chosen.is_none());
     html! {
         form.filter role="search" aria-label="Artifacts" action=(links::ARTIFACTS) {
             @for (name, value) in hidden {
                 @if let Some(value) = value { input type="hidden" name=(name) value=(value); }
             }
             @for condition in conditions { input type="hidden" name=(condition.test.parameter()) value=(condition.text); }
-            @if !spellings.is_empty() {
-                select name="status" aria-label="Status, as it is written" {
-                    option value="" { "All statuses" }
-                    @for status in spellings { option value=(status) selected[chosen == Some(status)] { (status) } }
+            @if !offered.is_empty() {
+                select name="group" aria-label="Status" {
+                    option value="" { (no_group) }
+                    @for group in offered { option value=(group) selected[chosen == Some(group)] { (group) } }
                 }
             }
             input type="search" name="search" value=[selection.search] aria-label="Title, id or attribute" placeholder="Title, id or attribute"
@@ -186,36 +198,39 @@ fn form(selection: &Selection<'_>, groups: &StatusGroups) -> Markup {
     }
 }
 
-fn folders(selection: &Selection<'_>, groups: &StatusGroups) -> Markup {
+fn folders(selection: &Selection<'_>, folders: &[String]) -> Markup {
     let links = html! {
         nav.folders aria-label="Folders" {
-            @for folder in &groups.deepest_folders {
+            @for folder in folders {
                 a href=(Selection { prefix: Some(folder), ..*selection }.link()) {
                     (parts::icon("folder")) bdi { (folder.strip_prefix(selection.prefix.unwrap_or_default()).unwrap_or(folder)) }
                 }
             }
         }
     };
-    match groups.deepest_folders.len() {
+    match folders.len() {
         0 => html! {},
         1..=OPEN_FOLDERS_MAX => links,
         _ => html! { details #folders { summary { "Folders" } (links) } },
     }
 }
 
-fn nothing(selection: &Selection<'_>, groups: &StatusGroups, page: &ProjectionPage) -> Markup {
+fn nothing(context: &Context, selection: &Selection<'_>, groups: &Groups) -> Markup {
     let is_filtered = selection.is_filtered();
     let has_attribute_filter = selection.conditions.iter().any(|condition| condition.field() != Field::Status);
     html! {
         div.state {
             @if groups.items.is_empty() && !is_filtered {
                 p.lead { "There are no artifacts yet." }
-                p { "An artifact is a spec, or anything else that has a status. In a clone with such documents, this command posts them:" }
-                p.command { (parts::command(parts::FIRST_TRACK, "this command")) }
+                @if let Some(readable) = context.rights.readable.listed() {
+                    p { "No artifact has an id that begins with " (parts::prefixes(readable)) "." }
+                } @else {
+                    p { "An artifact is a spec, or anything else that has a status. In a clone with such documents, this command posts them:" }
+                    p.command { (parts::command(parts::FIRST_TRACK, "this command")) }
+                }
             } @else {
                 p.lead {
                     @match selection.search {
-                        _ if page.next.is_some() => "No artifact matches so far.",
                         Some(text) if groups.items.is_empty() && !has_attribute_filter => {
                             "No artifact has " q { bdi { (text) } } " in its title, id or attributes."
                         },
@@ -223,27 +238,6 @@ fn nothing(selection: &Selection<'_>, groups: &StatusGroups, page: &ProjectionPa
                     }
                 }
                 @if is_filtered { p { a href=(Url::new(links::ARTIFACTS)) { "Show all artifacts" } } }
-            }
-        }
-    }
-}
-
-/// `25 of 206`, and the link to the next page.
-fn shown(selection: &Selection<'_>, groups: &StatusGroups, page: &ProjectionPage) -> Markup {
-    let listed = groups.items.iter().filter(|item| selection.lists_group(&item.group));
-    let total: u64 = listed.map(|item| item.count).sum();
-    html! {
-        @if !page.items.is_empty() || page.next.is_some() {
-            p.shown {
-                span {
-                    // Only groups are counted, and not their spellings.
-                    @if selection.has(Test::Status) || selection.has(Test::ExceptStatus) { (words::count(page.items.len(), "artifact")) }
-                    @else { (page.items.len()) " of " (groups::count(total, groups)) }
-                    @if selection.only(Test::Group) == Some(REMOVED) { ". Their files were deleted or moved. Their histories stay." }
-                }
-                @if let Some(next) = &page.next {
-                    " " a href=(selection.link().with("page", next)) rel="next" { @if page.items.len() < ROWS && selection.is_filtered() { "Search further" } @else { "Next page" } }
-                }
             }
         }
     }

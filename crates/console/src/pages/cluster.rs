@@ -34,7 +34,7 @@ pub(crate) async fn page(context: &Context) -> Read<Page> {
             }
         }
         (map::figure(context, &regions, ledger.as_ref().and_then(|ledger| ledger.leader)))
-        (trial::panel(context).await)
+        @if status.is_some() { (trial::panel(context).await) }
         @if !regions.is_empty() || ledger.as_ref().is_some_and(|ledger| ledger.trouble.is_some()) {
             (works::section(context, &regions, ledger.as_ref()))
         }

@@ -39,7 +39,7 @@ pub(super) async fn rows(context: &Context, url: Url, page: &HistoryPage, deleti
         // An amended write has a row even if it changes nothing.
         let is_amended = entry.amendments != Amendments::default();
         if let Some(change) = changes.remove(entry.stamp.as_str()).or_else(|| is_amended.then(|| entry.into())) {
-            rows.push((change.happened_at, row(context, &change, &description(&change), &entry.amendments)));
+            rows.push((change.happened_at, row(context, &change, &description(context, &change), &entry.amendments)));
         }
     }
     for deletion in deletions {
@@ -135,19 +135,19 @@ fn row(context: &Context, change: &Change<'_>, content: &Markup, amended: &Amend
     }
 }
 
-pub(super) fn description(change: &Change<'_>) -> Markup {
+pub(super) fn description(context: &Context, change: &Change<'_>) -> Markup {
     let mut clauses = Vec::new();
     match (headline(change), &change.refs[..]) {
         (headline, []) => clauses.extend(headline),
-        (Some(headline), linked) => clauses.push(html! { (headline) ", with " (refs(linked)) }),
-        (None, linked) => clauses.push(html! { "Linked " (refs(linked)) }),
+        (Some(headline), linked) => clauses.push(html! { (headline) ", with " (refs(context, linked)) }),
+        (None, linked) => clauses.push(html! { "Linked " (refs(context, linked)) }),
     }
     let (cleared, set): (Vec<_>, Vec<_>) = change.attributes.iter().copied().partition(|(_, json)| json.is_null());
     for (verb, changed) in [("Set ", set), ("Cleared ", cleared)] {
         clauses.extend((!changed.is_empty()).then(|| html! { (verb) (changed_attributes(&changed)) }));
     }
     for (verb, marked) in [("Removed ", &change.removed_refs), ("Restored ", &change.restored_refs)] {
-        clauses.extend((!marked.is_empty()).then(|| html! { (verb) (refs(marked)) }));
+        clauses.extend((!marked.is_empty()).then(|| html! { (verb) (refs(context, marked)) }));
     }
     if clauses.is_empty() {
         return html! { i.soft { "No values left" } };
@@ -180,16 +180,16 @@ fn changed_attributes(changed: &[(&str, &Value)]) -> Markup {
     }
 }
 
-fn refs(refs: &[ChangedRef<'_>]) -> Markup {
+fn refs(context: &Context, refs: &[ChangedRef<'_>]) -> Markup {
     html! {
-        @for (place, produced) in refs.iter().take(REFS_IN_ROW_MAX).enumerate() { @if place > 0 { ", " } (produced_ref(*produced)) }
+        @for (place, produced) in refs.iter().take(REFS_IN_ROW_MAX).enumerate() { @if place > 0 { ", " } (produced_ref(context, *produced)) }
         @if refs.len() > REFS_IN_ROW_MAX { " and " (refs.len() - REFS_IN_ROW_MAX) " more" }
     }
 }
 
-pub(super) fn produced_ref(produced: ChangedRef<'_>) -> Markup {
+pub(super) fn produced_ref(context: &Context, produced: ChangedRef<'_>) -> Markup {
     match produced.url {
-        Some(url) => parts::pull_request(url),
+        Some(url) => context.pull_request(url),
         None => html! { "a pending pull request in " bdi { (produced.repository) } },
     }
 }

@@ -1,6 +1,4 @@
 //! The first page: the search, the counts by status, the regions, what needs attention, the environments, and what has happened lately.
-//!
-//! Only the counts read all artifacts, and open pages share them. The latest changes come from an index.
 
 use futures_util::join;
 use maud::{Markup, Render, html};
@@ -18,7 +16,6 @@ use crate::parts;
 use crate::regions::{self, Health};
 
 const CARDS_MAX: usize = 8;
-const LATELY_MAX: usize = 12;
 const RED_QUEUES_MAX: usize = 10;
 const FAILING_REPOSITORIES_MAX: usize = 10;
 const CONFLICTS_MAX: usize = 5;
@@ -31,9 +28,8 @@ const LEDGER_COMMANDS: [(&str, &str); 2] = [("Directive", parts::FIRST_DIRECTIVE
 
 /// A part that cannot be read says so, and leaves the others in place.
 pub(crate) async fn page(context: &Context) -> Read<Page> {
-    let activity = context.api.get::<ActivityList>(Url::new("/activity").with("limit", LATELY_MAX));
     let (activity, counts, environments, attention) =
-        join!(activity, artifacts::counts(context), environments(context), attention(context));
+        join!(lately::read(context), artifacts::counts(context), environments(context), attention(context));
     // With `anon_projections`, a visitor without a session may read only the artifacts and the regions.
     let activity = match activity {
         Err(problem) if problem.status == 401 => None,
@@ -113,10 +109,14 @@ fn first_commands(context: &Context) -> Markup {
     let of_ledger = LEDGER_COMMANDS.into_iter().filter(|_| has_ledger(context));
     html! {
         h2 { "Nothing here yet" }
-        p { "Each of these commands adds some data:" }
-        ol.rows.commands {
-            @for (what, command) in ARTIFACT_COMMANDS.into_iter().chain(of_ledger) {
-                li { span.what { (what) } p.fact.command { (parts::command(command, &format!("the command: {what}"))) } }
+        @if let Some(readable) = context.rights.readable.listed() {
+            p { "No artifact has an id that begins with " (parts::prefixes(readable)) "." }
+        } @else {
+            p { "Each of these commands adds some data:" }
+            ol.rows.commands {
+                @for (what, command) in ARTIFACT_COMMANDS.into_iter().chain(of_ledger) {
+                    li { span.what { (what) } p.fact.command { (parts::command(command, &format!("the command: {what}"))) } }
+                }
             }
         }
     }
@@ -257,7 +257,7 @@ fn conflicts(context: &Context, list: &ConflictList) -> Vec<Markup> {
                 (context.stamped(artifact::stamp_of(conflict)))
                 div.fact {
                     p { a href=(links::artifact(&item.artifact_id)) { bdi { (item.artifact_id) } " has " (artifact::kind_of(conflict)) } }
-                    p { (artifact::outcome(conflict)) }
+                    p { (artifact::outcome(context, conflict)) }
                 }
             }
         })

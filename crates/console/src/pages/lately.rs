@@ -1,10 +1,32 @@
-//! A row in the list of the latest changes.
+//! The list of the latest changes.
 
 use maud::{Markup, html};
-use plimsoll_wire::http::v1::{Activity, ActivityKind, ActivityState};
+use plimsoll_wire::http::v1::{Activity, ActivityKind, ActivityList, ActivityState, ProjectionPage, ProjectionSummary};
 
+use crate::api::Read;
 use crate::context::Context;
-use crate::{links, parts, status};
+use crate::links::{self, Url};
+use crate::{parts, status};
+
+const ROWS: usize = 12;
+
+/// `/activity` also has the changes of the ledger, so a token that reads only projections gets the newest statuses instead.
+pub(super) async fn read(context: &Context) -> Read<ActivityList> {
+    if !context.rights.is_only_for_projections {
+        return context.api.get(Url::new("/activity").with("limit", ROWS)).await;
+    }
+    let newest: ProjectionPage =
+        context.api.get(Url::new("/projections").with("order", "-since").with("limit", ROWS)).await?;
+    let activity = |ProjectionSummary { artifact_id, status, since, title, .. }| Activity {
+        kind: ActivityKind::Artifact.to_string(),
+        name: artifact_id,
+        state: status,
+        at: since,
+        title,
+        ..Activity::default()
+    };
+    Ok(ActivityList { items: newest.items.into_iter().map(activity).collect() })
+}
 
 pub(super) fn row(context: &Context, item: &Activity) -> Markup {
     let Activity { name, state, .. } = item;
@@ -16,10 +38,10 @@ pub(super) fn row(context: &Context, item: &Activity) -> Markup {
                 (parts::link(&links::artifact(name), item.title.as_ref().unwrap_or(name)))
                 @if item.linked {
                     " was linked to "
-                    @if let Some(url) = &item.pr_url { (parts::pull_request(url)) } @else { "a pending pull request" }
+                    @if let Some(url) = &item.pr_url { (context.pull_request(url)) } @else { "a pending pull request" }
                 } @else {
                     " " (status::chip(state))
-                    @if let Some(url) = &item.pr_url { " with " (parts::pull_request(url)) }
+                    @if let Some(url) = &item.pr_url { " with " (context.pull_request(url)) }
                 }
             },
         ),

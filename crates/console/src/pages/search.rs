@@ -1,4 +1,4 @@
-//! The search in ids, titles and the names of environments, for a text that names no change.
+//! The search in ids, titles, statuses and the names of environments, for a text that names no change.
 
 use maud::html;
 use plimsoll_ledger_wire::http::v1::{RolloutChangeList, RolloutEnvironmentList};
@@ -20,9 +20,11 @@ pub(super) async fn page(context: &Context, text: &str) -> Read<Option<Page>> {
     let changes = context.api.get::<RolloutChangeList>(matching(Url::new("/rollout/changes"))).await;
     let changes = changes.map(|list| list.items).unwrap_or_default();
     let documents = artifacts::matching(context, text).await?;
+    let groups = artifacts::named_groups(context, text).await?;
     if environments.is_empty() && changes.is_empty() {
         let named = documents.iter().find(|document| document.artifact_id == text);
         return match (named, &documents[..]) {
+            (None, _) if !groups.is_empty() => artifacts::search(context, text).await.map(Some),
             (Some(only), _) | (None, [only]) => artifact::page(context, &only.artifact_id).await.map(Some),
             (None, []) => Ok(None),
             (None, _) => artifacts::search(context, text).await.map(Some),
@@ -33,6 +35,7 @@ pub(super) async fn page(context: &Context, text: &str) -> Read<Option<Page>> {
             h1 { "Results for " q { bdi { (text) } } }
             @if environments.len().max(changes.len()) == ROWS { p.lead { "These are the first matches. A longer text finds fewer." } }
         }
+        (groups.links_to_all())
         @if !documents.is_empty() {
             section {
                 h2 { "Artifacts" }

@@ -142,7 +142,7 @@ async fn history(context: &Context, step: &WhereStep) -> Read<Markup> {
         @for (place, change) in changes.iter().enumerate() {
             li.this[Some(place) == current] data-key=(change.stamp) {
                 (history::when(context, change))
-                span.fact { @if let Some(status) = change.status { bdi { (status) } } @else { (history::description(change)) } }
+                span.fact { @if let Some(status) = change.status { bdi { (status) } } @else { (history::description(context, change)) } }
             }
         }
     })

@@ -17,15 +17,19 @@ const NO_MATCH: &str = "nothing at this node matches it. ";
 
 pub(crate) async fn page(context: &Context) -> Read<Page> {
     let text = context.query.trimmed("q").unwrap_or_default();
+    if context.has_only_projections() {
+        return match search::page(context, text).await? {
+            Some(page) => Ok(page),
+            None => artifacts::search(context, text).await,
+        };
+    }
     match context.api.get::<Whereabouts>(Url::new("/where").with("of", text)).await {
         Ok(found) => answer(context, text, &found).await,
         Err(problem) if problem.status == 404 => {
-            Ok(search::page(context, text).await?.unwrap_or_else(|| nothing(text, &problem.detail)))
+            let detail = problem.detail.strip_prefix(NO_MATCH).unwrap_or(&problem.detail);
+            let found = search::page(context, text).await?;
+            Ok(found.or_else(|| unfollowed(text, detail)).unwrap_or_else(|| nothing(text, detail)))
         }
-        Err(_) if context.has_only_projections() => match search::page(context, text).await? {
-            Some(page) => Ok(page),
-            None => artifacts::search(context, text).await,
-        },
         // Artifacts are found also while the ledger cannot be read.
         Err(problem) => search::page(context, text).await.ok().flatten().ok_or(problem),
     }
@@ -120,11 +124,22 @@ fn several(text: &str, found: &Whereabouts) -> Page {
     Page::new(text, main)
 }
 
+/// The page for the URL of a pull request that has no step. Histories link to those too.
+fn unfollowed(url: &str, detail: &str) -> Option<Page> {
+    let name = parts::pull_request_name(url).filter(|_| links::is_web(url))?;
+    let help = html! {
+        p { "If the history of an artifact names it, it was replaced, removed or undone since, or the artifact was deleted." }
+        p { (parts::detail(detail)) }
+        p { a href=(url) { "Open it at " bdi { (links::host_of(url)) } } }
+    };
+    Some(Page::state(StatusCode::OK, &name, &html! { "This node knows no step of this pull request." }, &help))
+}
+
 fn nothing(text: &str, detail: &str) -> Page {
     let lead =
         html! { "No pull request, commit, spec, package, title or environment here matches " q { bdi { (text) } } "." };
     let help = html! {
-        p { (parts::detail(detail.strip_prefix(NO_MATCH).unwrap_or(detail))) }
+        p { (parts::detail(detail)) }
         p {
             "Or search for it in the names of " a href=(Url::new(links::PACKAGES).with("search", text)) { "packages" } "."
         }

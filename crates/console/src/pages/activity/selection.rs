@@ -31,6 +31,18 @@ impl<'a> Selection<'a> {
         })
     }
 
+    /// The selections to try if this one matches nothing, because people paste white space around names. An id or an author can also
+    /// really have it, so the author is trimmed first, and then the ids too.
+    pub(super) fn trimmed(&self) -> Vec<Self> {
+        let trim = |text: Option<&'a str>| text.map(str::trim).filter(|text| !text.is_empty());
+        let by_author = Self { author: trim(self.author), ..*self };
+        let mut others =
+            vec![by_author, Self { prefix: trim(self.prefix), artifact: trim(self.artifact), ..by_author }];
+        others.dedup();
+        others.retain(|other| other != self);
+        others
+    }
+
     pub(super) fn is_everything(&self) -> bool {
         *self == Self::default()
     }

@@ -1,7 +1,6 @@
 //! Which artifacts the list has, in which order, and with which columns. All of it is in the address, and each link keeps the rest.
 
-use plimsoll_domain::projection::{AttributeName, REMOVED, SortDirection, split_attribute_order, status_group};
-use plimsoll_wire::http::v1::StatusGroups;
+use plimsoll_domain::projection::{AttributeName, REMOVED, status_group};
 
 use crate::form::Form;
 use crate::links::{self, Url};
@@ -110,42 +109,63 @@ impl<'a> Condition<'a> {
     }
 }
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) enum Order<'a> {
-    #[default]
-    NewestFirst,
-    OldestFirst,
+/// A column that the list can be sorted by.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Column<'a> {
+    Title,
     Id,
-    /// By the attribute with this name.
-    Ascending(&'a str),
-    Descending(&'a str),
+    Attribute(&'a str),
+    Status,
+    Since,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Order<'a> {
+    Ascending(Column<'a>),
+    Descending(Column<'a>),
+}
+
+impl Default for Order<'_> {
+    fn default() -> Self {
+        Self::NEWEST_FIRST
+    }
 }
 
 impl<'a> Order<'a> {
+    pub(super) const NEWEST_FIRST: Self = Self::Descending(Column::Since);
+    pub(super) const OLDEST_FIRST: Self = Self::Ascending(Column::Since);
+
     fn parse(text: &'a str) -> Option<Self> {
-        if let Some((name, direction)) = split_attribute_order(text) {
-            AttributeName::parse(name).ok()?;
-            return Some(match direction {
-                SortDirection::Ascending => Self::Ascending(name),
-                SortDirection::Descending => Self::Descending(name),
-            });
+        let column = |name| match name {
+            "title" => Some(Column::Title),
+            "id" => Some(Column::Id),
+            "status" => Some(Column::Status),
+            "since" => Some(Column::Since),
+            _ => attribute_in(name).map(Column::Attribute),
+        };
+        match text.strip_prefix('-') {
+            Some(name) => column(name).map(Self::Descending),
+            None => column(text).map(Self::Ascending),
         }
-        match text {
-            "since" => Some(Self::OldestFirst),
-            "id" => Some(Self::Id),
-            _ => None,
+    }
+
+    fn parameter(self) -> String {
+        let (sign, column) = match self {
+            Self::Ascending(column) => ("", column),
+            Self::Descending(column) => ("-", column),
+        };
+        match column {
+            Column::Title => format!("{sign}title"),
+            Column::Id => format!("{sign}id"),
+            Column::Attribute(name) => format!("{sign}attribute:{name}"),
+            Column::Status => format!("{sign}status"),
+            Column::Since => format!("{sign}since"),
         }
     }
 
     /// Its name in an address. The default has none.
-    pub(super) fn parameter(self) -> Option<String> {
-        match self {
-            Self::NewestFirst => None,
-            Self::OldestFirst => Some("since".to_owned()),
-            Self::Id => Some("id".to_owned()),
-            Self::Ascending(name) => Some(format!("attribute:{name}")),
-            Self::Descending(name) => Some(format!("-attribute:{name}")),
-        }
+    pub(super) fn unless_default(self) -> Option<String> {
+        (self != Self::default()).then(|| self.parameter())
     }
 }
 
@@ -159,11 +179,6 @@ impl<'a> Selection<'a> {
             columns,
             offered: query.get("values").and_then(Field::parse),
         }
-    }
-
-    /// If there are too many artifacts to count, the API can only order them by id.
-    pub(super) const fn with_supported_order(self, groups: &StatusGroups) -> Self {
-        if groups.complete { self } else { Self { order: Order::Id, ..self } }
     }
 
     /// The texts of the conditions of one kind.
@@ -181,6 +196,10 @@ impl<'a> Selection<'a> {
         self.texts(test).next().is_some()
     }
 
+    pub(super) fn filters_by_status(&self) -> bool {
+        self.conditions.iter().any(|condition| condition.field() == Field::Status)
+    }
+
     /// Whether the conditions for groups let the list have this one.
     pub(super) fn lists_group(&self, group: &str) -> bool {
         let is_named_by = |test| self.texts(test).any(|spelling| status_group(spelling) == group);
@@ -191,7 +210,7 @@ impl<'a> Selection<'a> {
     pub(super) fn link(&self) -> Url {
         self.filters(Url::new(links::ARTIFACTS), |_| true)
             .with_some("search", self.search)
-            .with_some("order", self.order.parameter())
+            .with_some("order", self.order.unless_default())
             .with_some("show", self.show())
             .with_some("values", self.offered.map(Field::parameter))
     }
@@ -202,6 +221,17 @@ impl<'a> Selection<'a> {
         conditions.extend(added.filter(|added| !conditions.contains(added)));
         conditions.sort_by_key(|condition| condition.test);
         Selection { conditions: &conditions, ..*self }.link()
+    }
+
+    /// The link to the rows of this list that have `NAME=VALUE`. The value replaces the alternatives to it that were chosen.
+    pub(super) fn link_narrowed_to(&self, filter: &str) -> Url {
+        let wanted = Test::AnyAttribute.of(filter);
+        let is_alternative = |other: Condition<'_>| other.test == wanted.test && other.field() == wanted.field();
+        // A row that is listed for another value has a list with both.
+        if !self.conditions.contains(&wanted) && self.conditions.iter().copied().any(is_alternative) {
+            return self.link_with(|_| true, Some(Test::Attribute.of(filter)));
+        }
+        self.link_with(|other| !is_alternative(other), Some(wanted))
     }
 
     /// The columns, as an address has them.
@@ -215,10 +245,20 @@ impl<'a> Selection<'a> {
     }
 
     pub(super) fn list_url(&self) -> Url {
-        let order = self.order.parameter().unwrap_or_else(|| "-since".to_owned());
-        self.listed(Url::new("/projections"), |_| true).with("order", order)
+        self.listed(Url::new("/projections"), |_| true).with("order", self.order.parameter())
     }
 
+    /// Counts the artifacts of the list.
+    pub(super) fn total_url(&self) -> Url {
+        self.listed(Url::new("/status-groups"), |_| true).with("limit", 1)
+    }
+
+    /// No other filter applies, so that a name stays on offer while no listed artifact has it.
+    pub(super) fn names_url(&self) -> Url {
+        Url::new("/attribute-names").with_some("prefix", self.prefix)
+    }
+
+    /// The counts leave out the conditions for statuses, so that another group can still be chosen.
     pub(super) fn groups_url(&self) -> Url {
         let url = self.filters(Url::new("/status-groups"), |condition| condition.field() != Field::Status);
         url.with_some("text", self.search)
@@ -245,11 +285,21 @@ impl<'a> Selection<'a> {
     }
 }
 
-/// The conditions in an address. The search form sends an empty status for none.
+/// The conditions in an address. The search form sends an empty group for none.
 pub(super) fn conditions(query: &Form) -> Vec<Condition<'_>> {
     let of_kind = |test: Test| query.all(test.parameter()).iter().map(move |text| test.of(text));
     let mut conditions = Vec::from_iter(Test::ALL.into_iter().flat_map(of_kind));
     conditions.retain(|condition| !condition.text.is_empty());
+    // A single value means the same in both forms, but only that for alternatives lets the visitor add another.
+    let given = conditions.clone();
+    let asks_for_value = |condition: &&Condition<'_>| matches!(condition.test, Test::Attribute | Test::AnyAttribute);
+    for condition in
+        conditions.iter_mut().filter(|condition| condition.test == Test::Attribute && condition.text.contains('='))
+    {
+        if given.iter().filter(asks_for_value).filter(|other| other.field() == condition.field()).count() == 1 {
+            condition.test = Test::AnyAttribute;
+        }
+    }
     // The alternatives for one name stand together.
     conditions
         .sort_by_key(|condition| (condition.test, (condition.test == Test::AnyAttribute).then(|| condition.field())));

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use maud::{Markup, html};
 use plimsoll_domain::projection::REMOVED;
-use plimsoll_wire::http::v1::{ProjectionSummary, StatusGroups};
+use plimsoll_wire::http::v1::ProjectionSummary;
 
-use super::selection::{Order, Selection, Test};
+use super::selection::{Column, Order, Selection};
 use crate::context::Context;
 use crate::pages::attributes::{self, Extent};
 use crate::{links, parts, status, words};
@@ -16,21 +16,16 @@ const DAY: Duration = Duration::from_hours(24);
 /// The title, the id, the status, its age, and the link to the document.
 const FIXED_COLUMNS: usize = 5;
 
-pub(super) fn table(
-    context: &Context,
-    selection: &Selection<'_>,
-    groups: &StatusGroups,
-    items: &[ProjectionSummary],
-) -> Markup {
+pub(super) fn table(context: &Context, selection: &Selection<'_>, items: &[ProjectionSummary]) -> Markup {
     let age = |item: &ProjectionSummary| context.since(&item.since);
     // "Earlier" needs something later above it.
     let has_periods =
-        selection.order == Order::NewestFirst && items.first().is_some_and(|first| age(first) < words::WEEK);
+        selection.order == Order::NEWEST_FIRST && items.first().is_some_and(|first| age(first) < words::WEEK);
     let period = |item: &ProjectionSummary| has_periods.then(|| period_of(age(item)));
-    let longest = items.first().map(age).filter(|_| selection.order == Order::OldestFirst);
+    let longest = items.first().map(age).filter(|_| selection.order == Order::OLDEST_FIRST);
     html! {
         table.documents {
-            thead { (head(selection, groups)) }
+            thead { (head(selection)) }
             // One body, so that a row keeps the focus when it moves to another period.
             tbody {
                 @for rows in items.chunk_by(|one, next| period(one) == period(next)) {
@@ -42,45 +37,36 @@ pub(super) fn table(
     }
 }
 
-fn head(selection: &Selection<'_>, groups: &StatusGroups) -> Markup {
-    let link = |order| Selection { order, ..*selection }.link();
-    // The newest first is the shortest time first.
-    let (sort, arrow, other, hint) = match selection.order {
-        Order::NewestFirst => (Some("ascending"), Some("up"), Order::OldestFirst, "Show the oldest first"),
-        Order::OldestFirst => (Some("descending"), Some("down"), Order::NewestFirst, "Show the newest first"),
-        Order::Id | Order::Ascending(_) | Order::Descending(_) => {
-            (None, None, Order::NewestFirst, "Show the newest first")
-        }
-    };
+fn head(selection: &Selection<'_>) -> Markup {
     html! {
         tr {
-            th scope="col" { "Title" }
-            @if selection.order == Order::Id { th.id scope="col" aria-sort="ascending" { "Id " (parts::icon("up")) } }
-            @else { th.id scope="col" { a href=(link(Order::Id)) { "Id" } } }
-            @for name in selection.columns { (attribute_head(selection, groups, name)) }
-            th.is scope="col" { "Status" }
-            th.since scope="col" aria-sort=[sort] {
-                @if groups.complete { a href=(link(other)) title=(hint) { "Time in status" @if let Some(arrow) = arrow { " " (parts::icon(arrow)) } } }
-                @else { "Time in status" }
-            }
+            (heading(selection, Column::Title, "title", "Title"))
+            (heading(selection, Column::Id, "id", "Id"))
+            @for name in selection.columns { (heading(selection, Column::Attribute(name), "attribute", name)) }
+            (heading(selection, Column::Status, "is", "Status"))
+            (heading(selection, Column::Since, "since", "Time in status"))
             th.source scope="col" { span.sr { "Document" } }
         }
     }
 }
 
-fn attribute_head(selection: &Selection<'_>, groups: &StatusGroups, name: &str) -> Markup {
-    let (sort, arrow, other) = match selection.order {
-        Order::Ascending(sorted) if sorted == name => (Some("ascending"), Some("up"), Order::Descending(name)),
-        Order::Descending(sorted) if sorted == name => (Some("descending"), Some("down"), Order::Ascending(name)),
-        _ => (None, None, Order::Ascending(name)),
+/// A click sorts by the column, and a second click reverses the order.
+fn heading(selection: &Selection<'_>, column: Column<'_>, class: &str, text: &str) -> Markup {
+    // The newest first is the shortest time first.
+    let (rising, falling) = match column {
+        Column::Since => (Order::NEWEST_FIRST, Order::OLDEST_FIRST),
+        _ => (Order::Ascending(column), Order::Descending(column)),
+    };
+    let (sorted, other) = match selection.order {
+        order if order == rising => (Some(("ascending", "up")), falling),
+        order if order == falling => (Some(("descending", "down")), rising),
+        _ => (None, rising),
     };
     html! {
-        th.attribute scope="col" aria-sort=[sort] {
-            @if groups.complete {
-                a href=(Selection { order: other, ..*selection }.link()) title="Sort by this column" {
-                    bdi { (name) } @if let Some(arrow) = arrow { " " (parts::icon(arrow)) }
-                }
-            } @else { bdi { (name) } }
+        th class=(class) scope="col" aria-sort=[sorted.map(|(sort, _)| sort)] {
+            a href=(Selection { order: other, ..*selection }.link()) title=(if sorted.is_some() { "Reverse the order" } else { "Sort by this column" }) {
+                bdi { (text) } @if let Some((_, arrow)) = sorted { " " (parts::icon(arrow)) }
+            }
         }
     }
 }
@@ -89,7 +75,7 @@ fn attribute_head(selection: &Selection<'_>, groups: &StatusGroups, name: &str) 
 fn row(context: &Context, selection: &Selection<'_>, item: &ProjectionSummary, longest: Option<Duration>) -> Markup {
     let id = &item.artifact_id;
     let url = item.url.as_ref().filter(|_| item.group != REMOVED);
-    let narrowed = |filter: &str| selection.link_with(|_| true, Some(Test::Attribute.of(filter)));
+    let narrowed = |filter: &str| selection.link_narrowed_to(filter);
     html! {
         tr data-key={ "id " (id) } {
             th scope="row" { (parts::link(&links::artifact(id), item.title.as_ref().unwrap_or(id))) }

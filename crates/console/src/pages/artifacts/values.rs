@@ -1,10 +1,10 @@
 //! The values of one field with their counts, offered as filters.
 
-use std::collections::BTreeSet;
-
 use maud::{Markup, html};
-use plimsoll_wire::http::v1::{AttributeValues, StatusGroups};
+use plimsoll_wire::http::v1::AttributeValues;
 
+use super::groups::Groups;
+use super::options::Names;
 use super::selection::{Condition, Field, Selection, Test};
 use crate::api::{Api, Read};
 use crate::pages::attributes::{self, Extent};
@@ -19,21 +19,24 @@ pub(super) async fn read(api: &Api, selection: &Selection<'_>) -> Read<Option<At
     Ok(Some(api.get(selection.values_url(name).with("limit", VALUES_MAX)).await?))
 }
 
-/// The fields to choose from: the status, and the attributes of the rows and of the filters.
-pub(super) fn fields(selection: &Selection<'_>, other_names: &BTreeSet<String>) -> Markup {
-    let names = selection.columns.iter().chain(other_names).map(|name| Field::Attribute(name));
+/// The fields to choose from: the status, and the attributes below the prefix and of the filters.
+pub(super) fn fields(selection: &Selection<'_>, names: &Names) -> Markup {
     let in_use = selection.conditions.iter().map(|condition| condition.field()).chain(selection.offered);
-    let fields = BTreeSet::from_iter(names.chain(in_use).chain([Field::Status]));
+    let in_use = in_use.filter(|field| *field != Field::Status).map(name_of);
+    let link = |field: Field<'_>| {
+        let is_offered = selection.offered == Some(field);
+        let link = Selection { offered: (!is_offered).then_some(field), ..*selection }.link();
+        html! {
+            " " a.chosen[is_offered] href=(link) data-key=(field.parameter()) aria-expanded=(is_offered) {
+                bdi { (name_of(field)) } (parts::icon(if is_offered { "up" } else { "down" }))
+            }
+        }
+    };
     html! {
         nav.options #fields aria-label="Fields to filter by" {
             span { "Filter by" }
-            @for field in fields {
-                @let is_offered = selection.offered == Some(field);
-                @let link = Selection { offered: (!is_offered).then_some(field), ..*selection }.link();
-                " " a.chosen[is_offered] href=(link) data-key=(field.parameter()) aria-expanded=(is_offered) {
-                    bdi { (name_of(field)) } (parts::icon(if is_offered { "up" } else { "down" }))
-                }
-            }
+            (link(Field::Status))
+            (names.offer(in_use.chain(selection.columns.iter().map(String::as_str)), |name| link(Field::Attribute(name))))
         }
     }
 }
@@ -45,7 +48,7 @@ const fn name_of(field: Field<'_>) -> &str {
     }
 }
 
-pub(super) fn offers(selection: &Selection<'_>, groups: &StatusGroups, values: Option<&AttributeValues>) -> Markup {
+pub(super) fn offers(selection: &Selection<'_>, groups: &Groups, values: Option<&AttributeValues>) -> Markup {
     let Some(field) = selection.offered else { return html! {} };
     html! {
         nav #values aria-label={ "Values of " (name_of(field)) } {
@@ -57,9 +60,14 @@ pub(super) fn offers(selection: &Selection<'_>, groups: &StatusGroups, values: O
                         (offer(selection, &item.group, item.count, [Test::Group.of(&item.group), Test::ExceptGroup.of(&item.group)]))
                     }
                 }
+                (shortened(groups.items.len().min(VALUES_MAX), groups.items.len() as u64 + groups.unread))
             }
         }
     }
+}
+
+fn shortened(offered: usize, distinct: u64) -> Markup {
+    html! { @if distinct > offered as u64 { p.soft { "These are the " (offered) " most frequent of " (words::number(distinct)) " values." } } }
 }
 
 fn of_attribute(selection: &Selection<'_>, name: &str, values: &AttributeValues) -> Markup {
@@ -78,10 +86,7 @@ fn of_attribute(selection: &Selection<'_>, name: &str, values: &AttributeValues)
                 }
             }
         }
-        @if values.distinct > values.items.len() as u64 {
-            p.soft { "These are the " (values.items.len()) " most frequent of " (words::number(values.distinct)) " values." }
-        }
-        @if !values.complete { p.soft { "There are too many artifacts or values to count them all. Choose a folder to get exact counts." } }
+        (shortened(values.items.len(), values.distinct))
     }
 }
 

@@ -12,7 +12,7 @@ use crate::{parts, words};
 
 const STEPS: [&str; 3] = ["Cut a region off", "Change the spec on each side", "Reconnect, and see the merge"];
 
-/// Nothing, unless the owner of the node offers a trial.
+/// Nothing, unless the owner of the node offers a trial. It does not read through the API, so it is only for visitors with the scope `admin`.
 pub(super) async fn panel(context: &Context) -> Markup {
     let Some(trial) = context.api.console.app.requests.trial.get() else { return html! {} };
     let sides = trial.sides().await;

@@ -157,9 +157,9 @@ async fn a_token_that_has_passed_is_refused_from_its_expiry_on_and_its_streams_e
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_console_session_lasts_as_long_as_its_token_and_needs_the_scope_read() {
+async fn a_console_session_lasts_as_long_as_its_token_and_needs_a_scope_for_reading() {
     let key = Key::new("one");
-    let page_rule = "[[rules]]\nclaims = { sub = 'page' }\ntenant = 'acme'\nscopes = ['projections:read']";
+    let page_rule = "[[rules]]\nclaims = { sub = 'page' }\ntenant = 'acme'\nscopes = ['projections:write']";
     let node = Node::with(&Server::with(&[key.jwk()]), &format!("{CI_RULE}{page_rule}"), &[]);
     let sign_in = async |token: &str| {
         node.api
