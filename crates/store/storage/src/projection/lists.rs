@@ -1,8 +1,9 @@
 //! Lists and counts of a tenant's artifacts.
 //!
 //! An index in memory answers them. It is derived from the heads, so nothing of it is stored, and a crash needs no repair. A tenant has one
-//! from its first filtered read, with a part for each attribute and order that its reads use. A read of the past, and a read whose parts
-//! do not fit the budget, scans the heads instead. Both give the same answer: `plimsoll_domain` says what a filter and an order mean.
+//! from its first filtered read or after some plain ones, with a part for each attribute and order that its reads use.
+//! A read of the past, and a read whose parts do not fit the budget, scans the heads instead.
+//! Both give the same answer: `plimsoll_domain` says what a filter and an order mean.
 //!
 //! | to see | open |
 //! |---|---|
@@ -137,6 +138,8 @@ impl Projections {
 impl Read {
     /// The engine has the heads in the order of their ids, so such a page needs no index unless it has a filter. `None` if it has one, or
     /// if too many deleted artifacts lie in its range.
+    ///
+    /// An index that exists already is preferred, because the engine may walk through every recent version of each head in the range.
     async fn page_of_range(&self, request: &PageRequest) -> Result<Option<ListPage>, ReadError> {
         let filter = &self.filter;
         let is_plain = !filter.has_any_for_content() && !filter.conditions.has_any_for_status();
@@ -144,7 +147,15 @@ impl Read {
         if request.order.key != OrderKey::Id || !is_plain || filter.as_of.is_some() || filter.prefixes().len() > 1 {
             return Ok(None);
         }
-        let _permit = self.projections.indexes.pacer.admit_page().await;
+        let indexes = &self.projections.indexes;
+        let tenant = indexes.tenant(&self.tenant);
+        if tenant.has_base() {
+            return Ok(None);
+        }
+        if request.after.is_none() {
+            indexes.note_plain_list(&tenant);
+        }
+        let _permit = indexes.pacer.admit_page().await;
         self.scan().page_by_id(request, SHORT_SCAN_HEADS).await
     }
 

@@ -76,6 +76,48 @@ async fn only_the_first_read_scans_and_all_pages_of_a_sorted_list_take_one_pass(
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_tenant_that_keeps_reading_plain_pages_gets_an_index_but_one_pass_builds_none() {
+    let (store, heads) = open(1 << 26);
+    let upkeep = tokio::spawn(store.projections.clone().keep_indexes_current());
+    store.fill(&store.tenant, 100, "open").await;
+    let pages = store.pages(ListFilter::default(), "id", 2).await;
+    sleep(Duration::from_secs(1)).await;
+    assert_eq!(store.pages(ListFilter::default(), "id", 2).await, pages);
+    assert_eq!(store.statistics().indexed_reads, 0);
+    for _ in 0..30 {
+        store.list(ListFilter::default()).await.unwrap();
+    }
+    sleep(Duration::from_secs(1)).await;
+    heads.store(0, Ordering::SeqCst);
+    assert_eq!(store.pages(ListFilter::default(), "id", 2).await, pages);
+    assert_eq!((store.statistics().indexed_reads, heads.load(Ordering::SeqCst)), (50, 0));
+    upkeep.abort();
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_rows_of_a_board_enter_a_full_cache_and_outlast_a_pass_through_all_artifacts() {
+    // The cache has room for about 3,000 rows.
+    let (store, _) = open(96 << 20);
+    for thousand in 0..5 {
+        let ids = (0..1_000).map(|number| format!("{thousand}/{number}"));
+        let posts = ids.map(|id| post(draft(&id, &id, "open"))).collect();
+        let enqueued = store.projections.enqueue(&store.tenant, &author(), posts, &Series::default()).await;
+        enqueued.unwrap().outcomes().await;
+    }
+    let board = async || {
+        let filter = Arc::new(ListFilter { prefix: "3/".into(), ..ListFilter::default() });
+        let request = PageRequest { order: ListOrder::BY_ID, after: None, limit: 1_000 };
+        store.projections.list(&store.tenant, &filter, request).await.unwrap().items
+    };
+    store.pages(ListFilter::default(), "id", 1_000).await;
+    board().await;
+    let before = board().await;
+    store.pages(ListFilter::default(), "since", 1_000).await;
+    let kept = before.iter().zip(&board().await).filter(|(one, other)| Arc::ptr_eq(one, other)).count();
+    assert!(kept >= 900, "{kept}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_page_is_full_behind_any_number_of_other_or_deleted_artifacts() {
     for budget in [0, 1 << 26] {
         let (store, _) = open(budget);

@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use plimsoll_domain::id::TenantId;
+use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use super::index::parts::Part;
@@ -32,6 +33,9 @@ const REFUSED_FOR: Duration = Duration::from_secs(600);
 
 /// The most parts of one index. Each change of an artifact visits all of them.
 pub(super) const PARTS_MAX: usize = 128;
+
+/// A tenant that has begun this many lists without an index gets one, although their pages need none.
+const PLAIN_LISTS_MAX: usize = 32;
 
 /// The cache of rows gets one of this many parts of the budget.
 const ROW_CACHE_DIVISOR: usize = 32;
@@ -60,6 +64,8 @@ pub(crate) struct Indexes {
     tenants: Mutex<BTreeMap<TenantId, Arc<Tenant>>>,
     pub(super) rows: RowCache,
     pub(super) pacer: Pacer,
+    /// Notified when a tenant has reached [`PLAIN_LISTS_MAX`].
+    base_wanted: Notify,
     short_at: Mutex<Option<Instant>>,
     evictions: AtomicU64,
     pub(super) indexed_reads: AtomicU64,
@@ -73,6 +79,8 @@ pub(super) struct Tenant {
     pub(super) slot: Arc<tokio::sync::Mutex<Slot>>,
     /// What `slot` had when it was last unlocked.
     usage: Mutex<Usage>,
+    /// How many first pages it has read from the engine's range, since a base was last begun for that reason.
+    plain_lists: AtomicUsize,
 }
 
 #[derive(Default)]
@@ -95,6 +103,7 @@ struct Refusal {
 struct Usage {
     bytes: usize,
     used_at: Option<Instant>,
+    has_base: bool,
     /// It builds a part soon after another did not fit. That build gets only free memory, and evicts nothing of other tenants.
     is_trying_again: bool,
 }
@@ -110,6 +119,7 @@ impl Indexes {
             tenants: Mutex::default(),
             rows: RowCache::new(of_rows, hasher),
             pacer: Pacer::new(),
+            base_wanted: Notify::new(),
             short_at: Mutex::default(),
             evictions: AtomicU64::new(0),
             indexed_reads: AtomicU64::new(0),
@@ -119,8 +129,27 @@ impl Indexes {
     }
 
     pub(super) fn tenant(&self, id: &TenantId) -> Arc<Tenant> {
-        let new = || Arc::new(Tenant { id: id.clone(), slot: Arc::default(), usage: Mutex::default() });
-        Arc::clone(self.tenants.lock().entry(id.clone()).or_insert_with(new))
+        Arc::clone(self.tenants.lock().entry(id.clone()).or_insert_with(|| Arc::new(Tenant::new(id.clone()))))
+    }
+
+    /// Call this for each first page that is read from the engine's range.
+    pub(super) fn note_plain_list(&self, tenant: &Tenant) {
+        if self.budget > 0 && tenant.plain_lists.fetch_add(1, Ordering::Relaxed) + 1 == PLAIN_LISTS_MAX {
+            self.base_wanted.notify_one();
+        }
+    }
+
+    /// Waits for a tenant that keeps listing without an index, and begins its count anew.
+    pub(super) async fn next_tenant_for_base(&self) -> Arc<Tenant> {
+        let keeps_listing = |tenant: &&Arc<Tenant>| tenant.plain_lists.load(Ordering::Relaxed) >= PLAIN_LISTS_MAX;
+        loop {
+            let found = self.tenants.lock().values().find(keeps_listing).cloned();
+            if let Some(tenant) = found {
+                tenant.plain_lists.store(0, Ordering::Relaxed);
+                return tenant;
+            }
+            self.base_wanted.notified().await;
+        }
     }
 
     pub(super) fn tenants_with_index(&self) -> Vec<Arc<Tenant>> {
@@ -150,6 +179,7 @@ impl Indexes {
         for part in slot.index.iter().flat_map(Index::uses) {
             usage.bytes += part.bytes;
             usage.used_at = usage.used_at.max(Some(part.used_at));
+            usage.has_base |= part.is_built && *part.part == Part::Base;
             usage.is_trying_again |= !part.is_built && slot.held_back_until.is_some();
         }
         let old = std::mem::replace(&mut *tenant.usage.lock(), usage);
@@ -168,7 +198,7 @@ impl Indexes {
     pub(super) async fn make_room(&self, published: &Published) {
         while self.is_over_budget() {
             let Some(tenant) = self.tenants_with_index().into_iter().max_by_key(|tenant| {
-                let Usage { bytes, used_at, is_trying_again } = *tenant.usage.lock();
+                let Usage { bytes, used_at, is_trying_again, .. } = *tenant.usage.lock();
                 (is_trying_again, used_at.is_none_or(|used_at| used_at.elapsed() >= IDLE_AFTER), bytes)
             }) else {
                 return;
@@ -227,6 +257,17 @@ impl Indexes {
         }
         self.evictions.fetch_add(1, Ordering::Relaxed);
         self.account(tenant, slot);
+    }
+}
+
+impl Tenant {
+    fn new(id: TenantId) -> Self {
+        Self { id, slot: Arc::default(), usage: Mutex::default(), plain_lists: AtomicUsize::new(0) }
+    }
+
+    /// Whether the base of its index is complete.
+    pub(super) fn has_base(&self) -> bool {
+        self.usage.lock().has_base
     }
 }
 

@@ -1,7 +1,7 @@
 //! The rows that pages have shown lately, decoded and encoded. Most of a page's time would otherwise go into that.
 //!
 //! A row is found by the sequence of its head, which each change of the artifact raises. So no entry is ever wrong, and a write does not
-//! touch the cache.
+//! touch the cache. Rows that were read twice outlast those that were read once, so a pass through a whole list does not evict a board's.
 
 use std::ops::Deref;
 use std::sync::{Arc, OnceLock};
@@ -65,8 +65,8 @@ impl Deref for Row {
 
 impl RowCache {
     pub(super) fn new(bytes: usize, hasher: Hasher) -> Self {
-        // It grows from this many entries, so a node that nobody lists spends nothing on it.
-        let expected_rows = (bytes / ROW_BYTES).clamp(1, 1_024);
+        // This allocates nothing. It says how many evicted rows the cache remembers, to recognise those that are read again.
+        let expected_rows = (bytes / ROW_BYTES).max(1);
         Self(Mutex::new(Cache::with(expected_rows, bytes as u64, RowBytes, hasher, DefaultLifecycle::default())))
     }
 

@@ -29,8 +29,20 @@ impl Projections {
         self.indexes.statistics()
     }
 
-    /// Applies changes to the indexes, so that a read after a pause does not have to. It never returns.
+    /// Does the work on indexes for which no read waits. It never returns.
     pub async fn keep_indexes_current(self) {
+        tokio::join!(self.apply_changes(), self.build_for_plain_lists());
+    }
+
+    async fn build_for_plain_lists(&self) {
+        loop {
+            let tenant = self.indexes.next_tenant_for_base().await;
+            self.index(&tenant.id, &BTreeSet::from([Part::Base])).await;
+        }
+    }
+
+    /// Applies changes to the indexes, so that a read after a pause does not have to.
+    async fn apply_changes(&self) {
         let published = &self.shared.published;
         loop {
             published.arrived.notified().await;

@@ -206,7 +206,7 @@ async fn the_heartbeats_of_thousands_of_feeds_are_spread_out() {
 async fn lists_and_counts_are_current_without_a_scan() {
     let node = Node::for_paused_clock();
     node.accept("a", "t-1", "draft").await;
-    for path in ["/projections?order=since", "/projections?prefix=a", "/status-groups"] {
+    for path in ["/projections?prefix=a", "/projections?order=since", "/status-groups"] {
         assert_eq!(node.send(get(path)).await.json()["items"][0]["group"], "draft", "{path}");
     }
     assert_eq!(node.send(get("/status-groups").token(OTHER)).await.json()["items"], json!([]));
@@ -214,7 +214,7 @@ async fn lists_and_counts_are_current_without_a_scan() {
     assert_eq!(node.send(get("/status-groups")).await.json()["items"][0]["group"], "final");
     node.send(Call::new(Method::DELETE, "/projections/a")).await;
     assert_eq!(node.send(get("/projections?prefix=a")).await.json()["items"], json!([]));
-    for (source, expected) in [("index", 4), ("range", 2), ("scan", 0)] {
+    for (source, expected) in [("index", 5), ("range", 1), ("scan", 0)] {
         assert_eq!(metric(&node, &format!("plimsoll_artifact_lists_total{{source=\"{source}\"}}")).await, expected);
     }
 }
