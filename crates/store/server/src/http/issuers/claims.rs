@@ -19,6 +19,16 @@ pub(super) fn text_of(claim: &Json) -> Option<String> {
     }
 }
 
+/// Says that a token lacks a claim. Entra ID leaves out `groups` if they are too many, and marks that in one of two ways.
+pub(super) fn missing(claims: &Claims, name: &str) -> String {
+    let is_elsewhere = claims.get("_claim_names").is_some_and(|names| names.get(name).is_some());
+    if is_elsewhere || (name == "groups" && claims.contains_key("hasgroups")) {
+        format!("{name} is missing (the issuer has left it out, as it does for a user who is in too many groups)")
+    } else {
+        format!("{name} is missing")
+    }
+}
+
 /// The claim with this name, or else a nested one such as `realm_access.roles`. Names can have dots too, as in `kubernetes.io.namespace`.
 pub(super) fn claim_named<'a>(claims: &'a Claims, name: &str) -> Option<&'a Json> {
     let nested = |(dot, _)| claim_named(claims.get(&name[..dot])?.as_object()?, &name[dot + 1..]);

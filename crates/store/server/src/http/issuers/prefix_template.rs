@@ -1,11 +1,13 @@
 //! A prefix of an issuer's rule, which may contain a claim: `teams/{groups}/`.
 //!
-//! The claim is followed by `/`, and a value with a `/` gives no prefix. So no value reaches into the prefix of another.
+//! The claim is followed by `/`, and a value with a `/` gives no prefix. So no value reaches into the prefix of another. One leading `/` is
+//! dropped first, because Keycloak sends each group as a path.
 
 use plimsoll_domain::id::ArtifactId;
 use serde_json::Value as Json;
 
-use super::claims::{Claims, claim_named, text_of};
+use super::claims::{Claims, claim_named, missing, text_of};
+use super::refusal::quoted;
 
 const BRACES: [char; 2] = ['{', '}'];
 
@@ -55,12 +57,43 @@ impl PrefixTemplate {
             Self::Fixed(prefix) => return vec![prefix.clone()],
             Self::WithClaim { before, claim, after } => (before, claim, after),
         };
-        let values = match claim_named(claims, claim) {
-            Some(Json::Array(items)) => items.as_slice(),
-            single => single.map(std::slice::from_ref).unwrap_or_default(),
+        let values = claim_named(claims, claim).map(values_of).unwrap_or_default();
+        values.iter().filter_map(|value| prefix_of(before, value, after).ok()).collect()
+    }
+
+    /// Why it gives no prefix for these claims. `None` if it gives one.
+    pub(super) fn why_none(&self, claims: &Claims) -> Option<String> {
+        let Self::WithClaim { before, claim, after } = self else { return None };
+        let Some(found) = claim_named(claims, claim) else {
+            return Some(format!("the claim {}", missing(claims, claim)));
         };
-        let names = values.iter().filter_map(text_of).filter(|name| !name.is_empty() && !name.contains('/'));
-        names.filter_map(|name| ArtifactId::parse(format!("{before}{name}{after}")).ok()).collect()
+        let faults = values_of(found).iter().map(|value| Some((value, prefix_of(before, value, after).err()?)));
+        Some(match faults.collect::<Option<Vec<_>>>()?.first() {
+            None => format!("the claim {claim} is an empty list"),
+            Some((value, fault)) => {
+                let value = quoted(&text_of(value).unwrap_or_else(|| value.to_string()));
+                format!("no value of the claim {claim} gives a prefix: {value} {fault}")
+            }
+        })
+    }
+}
+
+fn values_of(claim: &Json) -> &[Json] {
+    match claim {
+        Json::Array(items) => items,
+        single => std::slice::from_ref(single),
+    }
+}
+
+/// The error says what is wrong with the value.
+fn prefix_of(before: &str, value: &Json, after: &str) -> Result<ArtifactId, &'static str> {
+    let text = text_of(value).ok_or("is not a text")?;
+    match text.strip_prefix('/').unwrap_or(&text) {
+        "" => Err("is empty"),
+        name if name.contains('/') => Err("contains a / after its first character"),
+        name => {
+            ArtifactId::parse(format!("{before}{name}{after}")).map_err(|_| "is too long, or has a control character")
+        }
     }
 }
 
@@ -82,6 +115,34 @@ mod tests {
         let found = prefixes("teams/{groups}/", &json!({"groups": groups, "sub": "ann"}));
         assert_eq!(found, ["teams/web/", "teams/7/", "teams/*/", "teams/{sub}/"]);
         assert_eq!(prefixes("teams/{groups}/", &json!({})), [""; 0]);
+    }
+
+    /// Keycloak sends full paths by default (projectcapsule/capsule#332).
+    #[test]
+    fn one_leading_slash_is_dropped() {
+        let groups = json!({"groups": ["/web", "/sales/web", "//api", "/api/", "/"]});
+        assert_eq!(prefixes("teams/{groups}/", &groups), ["teams/web/"]);
+        assert_eq!(prefixes("{team}/", &json!({"team": "/api"})), ["api/"]);
+    }
+
+    /// Entra ID replaces a long list of groups with a reference (hashicorp/vault#7510).
+    #[test]
+    fn the_reason_for_no_prefix_is_the_true_one() {
+        let template = PrefixTemplate::parse("teams/{groups}/").unwrap();
+        let reason = |claims: Json| template.why_none(claims.as_object().unwrap());
+        assert_eq!(reason(json!({"groups": ["a/b", "/web"]})), None);
+        for (claims, end) in [
+            (json!({}), "the claim groups is missing"),
+            (json!({"_claim_names": {"groups": "src1"}}), "too many groups)"),
+            (json!({"hasgroups": true}), "too many groups)"),
+            (json!({"groups": []}), "the claim groups is an empty list"),
+            (json!({"groups": "/"}), r#""/" is empty"#),
+            (json!({"groups": ["/sales/web"]}), r#""/sales/web" contains a / after its first character"#),
+            (json!({"groups": [{"id": 1}]}), "is not a text"),
+        ] {
+            let reason = reason(claims).unwrap();
+            assert!(reason.ends_with(end), "{reason}");
+        }
     }
 
     #[test]

@@ -55,10 +55,8 @@ pub enum Refusal {
     NoRule { issuer: String, claims: String },
     #[error("the token is valid, but lacks a name in the claim `{0}`, from which its rule takes the author")]
     NoAuthor(String),
-    #[error(
-        "the token is valid, but its rule grants nothing, because these claims give no prefix: {claims}. A value must not be empty or contain a /"
-    )]
-    NoPrefix { claims: String },
+    #[error("the token is valid, but its rule grants nothing, because {reason}")]
+    NoPrefix { reason: String },
 }
 
 impl Refusal {
