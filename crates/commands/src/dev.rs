@@ -78,7 +78,8 @@ enum DevCommand {
     ///
     /// Starts the nodes on free ports and runs your command with PLIMSOLL_URL, PLIMSOLL_URL_EU, PLIMSOLL_URL_US, PLIMSOLL_URL_AP,
     /// PLIMSOLL_TOKEN and PLIMSOLL_READ_TOKEN set. The command can call `plimsoll dev cut`, `heal`, `stop`, `hang`, `start`, `delay`,
-    /// `reset` and `token`, which act on these nodes regardless of --url. At the end, the nodes and their data are removed.
+    /// `refuse`, `reset` and `token`, which act on these nodes regardless of --url. It can also create API tokens with `plimsoll tokens
+    /// create --tenant dev`. At the end, the nodes and their data are removed.
     ///
     /// Exits with your command's exit code. As in a shell, the code is 127 if the command is not found, 126 if it cannot be started, and
     /// 128 plus the number of the signal that ended it.
@@ -112,8 +113,8 @@ async fn carry_out(order: &Order, global: &Global) -> Result<Done, Failure> {
     match order {
         Order::Cut { region } => partition::cut(global, region).await,
         Order::Heal => partition::heal(global).await,
-        Order::Stop { .. } | Order::Hang { .. } | Order::Start { .. } | Order::Delay { .. } | Order::Reset | Order::Token { .. } => Err(Failure::Config {
-            detail: "`dev stop`, `hang`, `start`, `delay`, `reset` and `token` work only inside `plimsoll dev run -- COMMAND`, which sets PLIMSOLL_DEV_RUN. \
+        Order::Stop { .. } | Order::Hang { .. } | Order::Start { .. } | Order::Delay { .. } | Order::Refuse { .. } | Order::Reset | Order::Token { .. } => Err(Failure::Config {
+            detail: "`dev stop`, `hang`, `start`, `delay`, `refuse`, `reset` and `token` work only inside `plimsoll dev run -- COMMAND`, which sets PLIMSOLL_DEV_RUN. \
                      To try them, run: plimsoll dev run -- bash"
                 .to_owned(),
         }),

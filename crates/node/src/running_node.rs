@@ -8,10 +8,12 @@ use std::time::Duration;
 
 use plimsoll_cluster::cluster::{Cluster, ClusterTasks};
 use plimsoll_domain::id::NodeId;
+use plimsoll_domain::tokens::TokenEntry;
 use plimsoll_ledger_cluster::blobs::BlobStore;
 use plimsoll_ledger_server::ledger::node_ledger::consensus_of;
 use plimsoll_server::http::access::BearerToken;
 use plimsoll_server::http::app::App;
+use plimsoll_server::http::rate_limits::IsExhausted;
 use plimsoll_server::http::trial::Trial;
 use plimsoll_server::settings::table::TOKENS;
 use plimsoll_server::tasks::connections::ServerTask;
@@ -20,6 +22,7 @@ use plimsoll_server::tasks::supervisor::Supervisor;
 use plimsoll_server::tasks::writer::WriterTask;
 use plimsoll_storage::StoredIdentity;
 use plimsoll_storage::directory::Directory;
+use plimsoll_storage::error::WriteError;
 use plimsoll_storage::format::Format;
 use tokio::sync::watch;
 
@@ -98,6 +101,27 @@ impl RunningNode {
         if let Some(cluster) = &self.app.cluster {
             cluster.set_cut(is_cut);
         }
+    }
+
+    /// From now on, the node answers 429 to a tenant while `is_exhausted` says so, and 503 to all while `is_unready` does. No setting and
+    /// no request leads here. For `plimsoll dev run`; not part of the API.
+    #[doc(hidden)]
+    pub fn inject_refusals(&self, is_exhausted: IsExhausted, is_unready: Box<dyn Fn() -> bool + Send + Sync>) {
+        let _injected_before = self.app.rate_limits.is_exhausted.set(is_exhausted);
+        let _injected_before = self.app.requests.is_unready.set(is_unready);
+    }
+
+    /// Its managed tokens and their revocations. For `plimsoll dev run`; not part of the API.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn managed_tokens(&self) -> Vec<TokenEntry> {
+        self.app.managed_tokens.read().set.after(None).cloned().collect()
+    }
+
+    /// Stores such tokens. For `plimsoll dev run`; not part of the API.
+    #[doc(hidden)]
+    pub async fn add_managed_tokens(&self, entries: Vec<TokenEntry>) -> Result<(), WriteError> {
+        self.app.managed_tokens.merge(entries).await
     }
 
     /// Refuses `/cluster/cut` until [`RunningNode::offer_trial`], because the tour of the demo makes cuts of its own.

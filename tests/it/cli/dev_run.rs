@@ -2,14 +2,16 @@
 
 mod faults;
 mod process;
+mod production;
 mod without_proc;
 
 use std::fs;
 use std::path::Path;
 use std::process::Command;
+use std::time::Duration;
 
 use plimsoll_tests::cli::{Background, Run, command, finish};
-use plimsoll_tests::node::binary;
+use plimsoll_tests::node::{Answer, Client, binary};
 use plimsoll_tests::{machine, root};
 use serde_json::Value;
 
@@ -52,6 +54,15 @@ impl Regions {
     pub(super) fn order(&self, order: &str) -> Value {
         let arguments: Vec<&str> = ["dev"].into_iter().chain(order.split(' ')).collect();
         self.run(&self.urls[0], &arguments).json()
+    }
+
+    /// Sends a request such as `POST /retirements` once.
+    #[expect(clippy::unused_self, reason = "it needs the nodes to run")]
+    pub(super) fn send(&self, url: &str, request: &str, body: &str) -> Answer {
+        let (method, path) = request.split_once(' ').unwrap();
+        let media_type = if path.ends_with("/batch") { "application/x-ndjson" } else { "application/json" };
+        let headers = [("authorization", &*format!("Bearer {DEV_TOKEN}")), ("content-type", media_type)];
+        Client::new(url, Duration::from_mins(1)).send(method, path, &headers, body.as_bytes()).unwrap()
     }
 
     pub(super) fn status(&self, url: &str) -> Value {

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, anyhow};
 use futures_util::future::join_all;
+use plimsoll_domain::tokens::TokenEntry;
 use plimsoll_node::node::RunningNode;
 use plimsoll_node::platform::Engine;
 use plimsoll_node::trial::Trial;
@@ -67,7 +68,8 @@ impl NodeControl {
     ) -> Result<(), Failure> {
         let condition = if instance.is_some() { Condition::Running } else { Condition::Stopped };
         let failed = Arc::clone(&self.failed);
-        let host = Host { start: Box::new(start), condition, link: Link::Connected, instance, failed };
+        let start = Box::new(start);
+        let host = Host { start, condition, link: Link::Connected, instance, failed, tokens: Vec::new() };
         let (sender, jobs) = mpsc::channel(1);
         let builder = thread::Builder::new().name(format!("plimsoll-{region}")).stack_size(STACK_BYTES);
         builder.spawn(move || host.serve(jobs)).context("cannot start a thread")?;
@@ -97,6 +99,25 @@ impl NodeControl {
     pub(super) async fn heal(&self) -> Result<(), Failure> {
         for index in 0..self.threads.len() {
             self.call(index, |host| host.set_link(Link::Connected)).await?;
+        }
+        Ok(())
+    }
+
+    /// The managed tokens that the nodes had when they were last stopped.
+    pub(super) async fn managed_tokens(&self) -> Result<Vec<TokenEntry>, Failure> {
+        let mut tokens = Vec::new();
+        for index in 0..self.threads.len() {
+            tokens.extend(self.call(index, |host| host.tokens.clone()).await?);
+        }
+        Ok(tokens)
+    }
+
+    /// Gives managed tokens to all running nodes.
+    pub(super) async fn add_managed_tokens(&self, tokens: &[TokenEntry]) -> Result<(), Failure> {
+        for index in 0..self.threads.len() {
+            let tokens = tokens.to_vec();
+            self.call(index, |host| host.instance.as_ref().map_or(Ok(()), |node| node.add_managed_tokens(tokens)))
+                .await??;
         }
         Ok(())
     }
@@ -150,6 +171,8 @@ struct Host {
     link: Link,
     instance: Option<Instance>,
     failed: Arc<Notify>,
+    /// The node's managed tokens at its last stop.
+    tokens: Vec<TokenEntry>,
 }
 
 impl Host {
@@ -166,7 +189,10 @@ impl Host {
 
     fn set_condition(&mut self, condition: Condition) -> Result<(), Failure> {
         if condition == Condition::Stopped {
-            self.instance.take().map_or(Ok(()), Instance::kill)?;
+            if let Some(instance) = self.instance.take() {
+                self.tokens = instance.node.managed_tokens();
+                instance.kill()?;
+            }
         } else if self.instance.is_none() {
             self.instance = Some((self.start)(self.link)?);
         }
@@ -203,6 +229,15 @@ impl Instance {
                 jobs.recv().await
             }),
         }
+    }
+
+    fn add_managed_tokens(&self, tokens: Vec<TokenEntry>) -> Result<(), Failure> {
+        let adding = self.node.add_managed_tokens(tokens);
+        let added = match &self.executor {
+            Executor::Own { runtime, .. } => runtime.block_on(adding),
+            Executor::Shared(runtime) => runtime.block_on(adding),
+        };
+        Ok(added.context("cannot store the managed tokens")?)
     }
 
     /// With its own runtime, the node has closed its engines on return, so the data can be opened again or deleted. On the shared

@@ -1,6 +1,6 @@
 //! The commands that inject a fault, repair it or sign a user in, and what they print.
 
-use clap::Subcommand;
+use clap::{Subcommand, ValueEnum};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -75,9 +75,28 @@ Examples:
         #[arg(value_name = "MS", allow_negative_numbers = true, value_parser = clap::value_parser!(u32).range(..=10_000))]
         milliseconds: u32,
     },
+    /// Make the node of a region answer 429, 503 or 507, in `dev run`
+    ///
+    /// The responses are those of a real node, with their problem documents and Retry-After. The node keeps refusing until you give the
+    /// status off, or until the time of --for has passed.
+    #[command(after_help = "\
+Examples:
+  $ plimsoll dev refuse eu 429 --for 3s
+  $ plimsoll dev refuse eu 507
+  $ plimsoll dev refuse eu off")]
+    Refuse {
+        /// The region: eu, us or ap.
+        region: String,
+        /// The status of the responses.
+        status: Refusal,
+        /// End the refusals after this time, such as 3s.
+        #[arg(long = "for", value_name = "TIME", value_parser = lifetime_in_seconds)]
+        seconds: Option<u64>,
+    },
     /// Delete all data and end all faults, in `dev run`
     ///
-    /// Call it between tests. The three regions start again, empty and with the same URLs and tokens. Open connections break.
+    /// Call it between tests. The three regions start again, empty and with the same URLs and tokens, including those that
+    /// you have created. Open connections break.
     #[command(after_help = "\
 Example:
   $ plimsoll dev reset")]
@@ -125,6 +144,34 @@ impl Condition {
     }
 }
 
+/// How a node refuses requests.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
+pub(super) enum Refusal {
+    /// The rate limit is used up, for reads and writes
+    #[value(name = "429")]
+    RateLimited,
+    /// The node is not ready, for reads and writes
+    #[value(name = "503")]
+    NotReady,
+    /// The disk is full, so the node serves only reads
+    #[value(name = "507")]
+    DiskFull,
+    /// The node answers normally
+    #[default]
+    Off,
+}
+
+impl Refusal {
+    const fn status(self) -> Option<u16> {
+        match self {
+            Self::RateLimited => Some(429),
+            Self::NotReady => Some(503),
+            Self::DiskFull => Some(507),
+            Self::Off => None,
+        }
+    }
+}
+
 /// The result of an order.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Done {
@@ -132,6 +179,7 @@ pub(super) enum Done {
     Healed { is_equal: bool },
     Changed { region: String, url: String, condition: Condition },
     Delayed { region: String, url: String, milliseconds: u32 },
+    Refusing { region: String, url: String, refusal: Refusal },
     Reset,
     Token(String),
 }
@@ -158,6 +206,13 @@ impl Done {
                     _ => format!("Each round trip to the node of {region} at {url} now takes {milliseconds} ms longer"),
                 };
                 printer.answer(&json!({"region": region, "url": url, "delay_ms": milliseconds}), || text)
+            }
+            Self::Refusing { region, url, refusal } => {
+                let text = match refusal.status() {
+                    Some(status) => format!("The node of {region} now answers {status} at {url}"),
+                    None => format!("The node of {region} no longer refuses requests at {url}"),
+                };
+                printer.answer(&json!({"region": region, "url": url, "status": refusal.status()}), || text)
             }
             Self::Token(token) => printer.answer(&json!({"token": token}), || token.clone()),
             Self::Reset => printer.answer(&json!({"reset": true}), || "All regions are empty and connected."),

@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::Context as _;
 use plimsoll_client::wire::http::v1::ClusterStatus;
@@ -12,10 +13,11 @@ use tokio::time::sleep;
 use super::distance::Distance;
 use super::issuer::Issuer;
 use super::node_setup::{Port, Setup};
-use super::settling;
+use super::refusals::{OWN_TENANT, Refusals};
+use super::settling::{self, OWN_SECRET};
 use crate::dev::node_control::NodeControl;
 use crate::dev::nodes;
-use crate::dev::order::{Condition, Done, Order};
+use crate::dev::order::{Condition, Done, Order, Refusal};
 use crate::dev::partition::are_equal;
 use crate::failure::Failure;
 
@@ -24,6 +26,9 @@ const ANY_PORT: &str = "127.0.0.1:0";
 
 /// It starts fastest: fjall takes over 200 syncs to create the files of a node.
 const ENGINE: EngineKind = EngineKind::Redb;
+
+/// A node trusts a measurement of its free space for half of this time.
+const DISK_CHECK_TIME: Duration = Duration::from_millis(100);
 
 /// The API token that can only read.
 pub(super) const READ_SECRET: &str = "dev-read-token";
@@ -42,6 +47,7 @@ pub(super) struct Region {
     direct_url: String,
     data_dir: PathBuf,
     distance: Distance,
+    refusals: Refusals,
     condition: Condition,
 }
 
@@ -63,16 +69,24 @@ impl Cluster {
             let mut flags = nodes::flags_of_node(&folder.join(name), ANY_PORT, cors_origins);
             flags.extend(nodes::flags_of_member(name, seed.as_deref().unwrap_or_default()));
             flags.push(("engine", ENGINE.to_string()));
-            add_read_token(&mut flags);
+            add_tokens(&mut flags);
             let config = nodes::load(&Sources { flags, file: Some(settings.clone()), ..Sources::default() })?;
             seed.get_or_insert_with(|| peer_port.address.to_string());
             let url = format!("http://{}", client_port.address);
             let direct_url = format!("http://{}", direct_port.address);
             let data_dir = config.data_dir.clone();
             let distance = Distance::default();
-            let setup = Setup { config, client_port, direct_port, peer_port, distance: distance.clone() };
+            let refusals = Refusals::default();
+            let setup = Setup {
+                config,
+                client_port,
+                direct_port,
+                peer_port,
+                distance: distance.clone(),
+                refusals: refusals.clone(),
+            };
             control.add(name, None, move |link| setup.start(link))?;
-            regions.push(Region { name, url, direct_url, data_dir, distance, condition: Condition::Stopped });
+            regions.push(Region { name, url, direct_url, data_dir, distance, refusals, condition: Condition::Stopped });
         }
         Ok(Self { regions, control, issuer })
     }
@@ -104,6 +118,7 @@ impl Cluster {
             Order::Hang { region } => self.change(region, Condition::Hung).await,
             Order::Start { region } => self.change(region, Condition::Running).await,
             Order::Delay { region, milliseconds } => self.delay(region, *milliseconds),
+            Order::Refuse { region, status, seconds } => self.refuse(region, *status, *seconds).await,
             Order::Reset => self.reset().await,
             Order::Token { user, claim, expires } => Ok(Done::Token(self.issuer.sign(user, claim, *expires))),
         }
@@ -115,14 +130,30 @@ impl Cluster {
         Ok(Done::Delayed { region: (*name).to_owned(), url: url.clone(), milliseconds })
     }
 
+    async fn refuse(&self, name: &str, refusal: Refusal, seconds: Option<u64>) -> Result<Done, Failure> {
+        let Region { name, url, refusals, .. } = &self.regions[self.index_of(name)?];
+        if refusal == Refusal::DiskFull {
+            refusals.set(refusal, None);
+            sleep(DISK_CHECK_TIME).await;
+        } else if refusals.now() == Refusal::DiskFull {
+            // The node has to fetch what it could not store.
+            refusals.set(refusal, None);
+            self.settle().await?;
+        }
+        refusals.set(refusal, seconds.map(Duration::from_secs));
+        Ok(Done::Refusing { region: (*name).to_owned(), url: url.clone(), refusal })
+    }
+
     async fn reset(&mut self) -> Result<Done, Failure> {
         for region in &mut self.regions {
             region.condition = Condition::Stopped;
         }
         self.control.kill_all().await?;
         self.control.heal().await?;
+        let tokens = self.control.managed_tokens().await?;
         for region in &self.regions {
             region.distance.set_round_trip_ms(0);
+            region.refusals.set(Refusal::Off, None);
             // After a failed reset, a node may not have created its directory again.
             if region.data_dir.exists() {
                 let deleted = fs::remove_dir_all(&region.data_dir);
@@ -130,6 +161,7 @@ impl Cluster {
             }
         }
         self.form().await?;
+        self.control.add_managed_tokens(&tokens).await?;
         Ok(Done::Reset)
     }
 
@@ -170,15 +202,17 @@ impl Cluster {
 
     async fn settle(&self) -> Result<Vec<ClusterStatus>, Failure> {
         let running = Vec::from_iter(self.regions.iter().filter(|region| region.condition == Condition::Running));
-        let statuses = settling::wait(running.iter().map(|region| region.direct_url.as_str())).await?;
+        let nodes = Vec::from_iter(running.iter().map(|region| (region.direct_url.as_str(), region.refusals.now())));
+        let statuses = settling::wait(&nodes).await?;
         // What the nodes have told their readers is still on its way.
         sleep(running.iter().map(|region| region.distance.one_way()).max().unwrap_or_default()).await;
         Ok(statuses)
     }
 }
 
-fn add_read_token(flags: &mut [(&str, String)]) {
+/// The main token may also manage tokens, which the demo's may not: its data can outlive it.
+fn add_tokens(flags: &mut [(&str, String)]) {
     for (_, tokens) in flags.iter_mut().filter(|(key, _)| *key == "tokens") {
-        *tokens = format!("{tokens},{}:{READ_SECRET}:read", nodes::TENANT);
+        *tokens = format!("{tokens}+tokens,{}:{READ_SECRET}:read,{OWN_TENANT}:{OWN_SECRET}:read+admin", nodes::TENANT);
     }
 }

@@ -13,6 +13,7 @@ use tokio::net::{TcpListener, TcpSocket};
 use tokio::runtime::Builder;
 
 use super::distance::{Distance, DistantListener};
+use super::refusals::Refusals;
 use crate::dev::node_control::{Executor, Instance, Link};
 use crate::dev::nodes;
 use crate::failure::Failure;
@@ -28,6 +29,7 @@ pub(super) struct Setup {
     pub(super) direct_port: Port,
     pub(super) peer_port: Port,
     pub(super) distance: Distance,
+    pub(super) refusals: Refusals,
 }
 
 impl Setup {
@@ -51,10 +53,12 @@ impl Setup {
                 connector: Arc::new(gate.clone()),
                 security: Security::Plain,
             });
+            self.refusals.attach_to_disk(&mut platform);
             engines.push(Arc::clone(&platform.engine));
             engines.extend(platform.ledger.as_ref().map(|ledger| Arc::clone(&ledger.engine)));
             nodes::start_on(&self.config, platform).await
         })?;
+        self.refusals.attach_to_api(&node);
         node.set_cut(link == Link::Cut);
         gate.open();
         Ok(Instance { node, executor: Executor::Own { runtime, engines } })

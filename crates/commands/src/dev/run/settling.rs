@@ -6,12 +6,15 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use plimsoll_client::wire::http::v1::{ClusterStatus, FreshnessState, LedgerState, NodeState};
-use plimsoll_client::{ChangesQuery, Client, FeedStatus};
+use plimsoll_client::{ChangesQuery, Client, FeedStatus, RetryPolicy};
 use tokio::time::{Instant, sleep};
 
 use crate::dev::nodes::REGIONS;
-use crate::dev::partition::client_of;
+use crate::dev::order::Refusal;
 use crate::failure::Failure;
+
+/// The API token of the run's own requests.
+pub(super) const OWN_SECRET: &str = "dev-run-token";
 
 /// The slowest case is a node that restarts without peers: it is ready after ten seconds.
 const TIME_MAX: Duration = Duration::from_mins(1);
@@ -27,9 +30,11 @@ struct Waited {
     since_last_connection: Duration,
 }
 
-/// Returns the last status of each node.
-pub(super) async fn wait(urls: impl Iterator<Item = &str>) -> Result<Vec<ClusterStatus>, Failure> {
-    let clients = urls.map(client_of).collect::<Result<Vec<_>, _>>()?;
+/// Takes the URL of each running node, and how it refuses requests. Returns the last status of each.
+pub(super) async fn wait(running: &[(&str, Refusal)]) -> Result<Vec<ClusterStatus>, Failure> {
+    let client_of = |(url, _): &(&str, _)| Client::builder(*url).token(OWN_SECRET).retry(RetryPolicy::never()).build();
+    let clients = running.iter().map(client_of).collect::<Result<Vec<_>, _>>()?;
+    let refusals = Vec::from_iter(running.iter().map(|(_, refusal)| *refusal));
     let begun = Instant::now();
     let first = read(&clients, begun).await?;
     let mut links = links_of(&first);
@@ -42,9 +47,11 @@ pub(super) async fn wait(urls: impl Iterator<Item = &str>) -> Result<Vec<Cluster
             links_changed = Instant::now();
         }
         let waited = Waited { in_all, since_last_connection: links_changed.elapsed() };
-        let mut found = nodes.iter().find_map(|node| obstacle(node, &nodes, &first, waited));
+        let full = nodes.iter().zip(&refusals).filter(|(_, refusal)| **refusal == Refusal::DiskFull);
+        let full = Vec::from_iter(full.map(|(node, _)| node.region.as_str()));
+        let mut found = nodes.iter().find_map(|node| obstacle(node, &full, &nodes, &first, waited));
         if found.is_none() {
-            found = untold_readers(&clients, &nodes).await;
+            found = untold_readers(&clients, &refusals, &nodes).await;
         }
         let Some(obstacle) = found else {
             // A node's one thread may still be writing to the open feeds. It answers another request only after that.
@@ -70,8 +77,12 @@ async fn read(clients: &[Client], begun: Instant) -> Result<Vec<ClusterStatus>, 
 
 /// Names a node whose readers have not been told which regions are missing. It opens a feed to find out: a node wakes all its open feeds for
 /// a new state before it tells a new one.
-async fn untold_readers(clients: &[Client], running: &[ClusterStatus]) -> Option<String> {
-    for (client, node) in clients.iter().zip(running) {
+async fn untold_readers(clients: &[Client], refusals: &[Refusal], running: &[ClusterStatus]) -> Option<String> {
+    for ((client, refusal), node) in clients.iter().zip(refusals).zip(running) {
+        // The one opens no feed, and the other falls behind.
+        if matches!(refusal, Refusal::NotReady | Refusal::DiskFull) {
+            continue;
+        }
         let is_reachable = |region: &str| running.iter().any(|other| other.region == region && !other.cut && !node.cut);
         let mut missing =
             Vec::from_iter(REGIONS.into_iter().filter(|name| *name != node.region && !is_reachable(name)));
@@ -94,8 +105,15 @@ fn links_of(nodes: &[ClusterStatus]) -> Vec<bool> {
     nodes.iter().flat_map(|node| &node.members).map(|member| member.connected).collect()
 }
 
-/// Why a node has not settled yet. `now` and `first` have the running nodes, now and at the start of the wait.
-fn obstacle(node: &ClusterStatus, now: &[ClusterStatus], first: &[ClusterStatus], waited: Waited) -> Option<String> {
+/// Why a node has not settled yet. `now` and `first` have the running nodes, now and at the start of the wait. `full` has the
+/// regions whose disks are full.
+fn obstacle(
+    node: &ClusterStatus,
+    full: &[&str],
+    now: &[ClusterStatus],
+    first: &[ClusterStatus],
+    waited: Waited,
+) -> Option<String> {
     let name = &node.region;
     if node.state() != NodeState::Ready {
         return Some(format!("{name} is not ready, but {}", node.state));
@@ -114,14 +132,18 @@ fn obstacle(node: &ClusterStatus, now: &[ClusterStatus], first: &[ClusterStatus]
         if !member.connected {
             return Some(format!("{name} is not connected to {}", member.region));
         }
+        // A full disk stores nothing of the others.
+        if full.contains(&name.as_str()) {
+            continue;
+        }
         let is_current = member.lag_ms.is_some_and(|lag| Duration::from_millis(lag) <= waited.in_all);
         let has_facts = node.digest == other.digest
             || (node.facts >= other_at_first.facts && waited.since_last_connection > RELAY_TIME_MAX);
         if !is_current || !has_facts || events(node) < events(other_at_first) {
             return Some(format!("{name} has not caught up with {}", member.region));
         }
-        // Any two of the three nodes are a quorum.
-        if !has_leader(node, now) {
+        // Any two of the three nodes are a quorum, if both have room.
+        if !full.contains(&member.region.as_str()) && !has_leader(node, now) {
             return Some(format!("the ledger has no leader in {name}"));
         }
     }

@@ -85,6 +85,8 @@ pub struct RequestState {
     pub is_loopback_only: AtomicBool,
     /// Set by the owner of the node, if visitors of the console may try a partition.
     pub trial: OnceLock<Arc<dyn Trial>>,
+    /// Set by the owner of the node, for a test: says whether the node is to answer as if it were not ready.
+    pub is_unready: OnceLock<Box<dyn Fn() -> bool + Send + Sync>>,
     /// Whether the startup probe has passed.
     pub(crate) has_started: AtomicBool,
     /// Why it has failed, as logged last.
@@ -129,6 +131,9 @@ impl App {
 
     /// Refuses a request for data while the node waits for its cluster: it would answer 404 for what exists.
     pub fn require_cluster(&self) -> Result<(), ApiError> {
+        if self.is_unready_for_test() {
+            return Err(ApiError::stopping());
+        }
         self.cluster.as_ref().and_then(Cluster::awaited_cluster).map_or(Ok(()), |wait| Err(ApiError::not_ready(wait)))
     }
 
@@ -144,6 +149,10 @@ impl App {
             Kind::UpgradeNeeded,
             format!("these members run a release that does not support this yet: {names}"),
         ))
+    }
+
+    pub(crate) fn is_unready_for_test(&self) -> bool {
+        self.requests.is_unready.get().is_some_and(|is_unready| is_unready())
     }
 
     /// Whether balancers are being told that the node stops.

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use governor::clock::Clock;
@@ -45,20 +45,35 @@ impl Clock for RuntimeClock {
 
 type Bucket = RateLimiter<NotKeyed, InMemoryState, RuntimeClock, NoOpMiddleware<Duration>>;
 
+/// Says whether a tenant is to be treated as if its bucket were empty.
+pub type IsExhausted = Box<dyn Fn(&TenantId) -> bool + Send + Sync>;
+
+/// How long such a tenant is told to wait.
+const EXHAUSTED_WAIT: Duration = Duration::from_secs(1);
+
 /// The buckets of all tenants.
-#[derive(Debug)]
 pub struct RateLimits {
     /// That of `None` is for all requests without a token.
     buckets: Mutex<BTreeMap<Option<TenantId>, Arc<Bucket>>>,
     quota: Option<Quota>,
     clock: RuntimeClock,
+    /// Set by the owner of the node, for a test.
+    pub is_exhausted: OnceLock<IsExhausted>,
 }
 
 impl RateLimits {
     /// Without a `rate` there is no limit.
     pub fn new(rate: Option<Rate>) -> Self {
         let quota = rate.map(|rate| Quota::per_second(rate.per_second).allow_burst(rate.burst));
-        Self { buckets: Mutex::default(), quota, clock: RuntimeClock { start: Instant::now() } }
+        let clock = RuntimeClock { start: Instant::now() };
+        Self { buckets: Mutex::default(), quota, clock, is_exhausted: OnceLock::new() }
+    }
+
+    fn check_exhausted(&self, tenant: &TenantId) -> Result<(), Duration> {
+        if self.is_exhausted.get().is_some_and(|is_exhausted| is_exhausted(tenant)) {
+            return Err(EXHAUSTED_WAIT);
+        }
+        Ok(())
     }
 
     fn bucket(&self, tenant: Option<&TenantId>) -> Option<Arc<Bucket>> {
@@ -74,6 +89,7 @@ impl RateLimits {
             true => (self.bucket(Some(&caller.tenant)), TENANT),
             false => (self.bucket(None), "clients without a token send"),
         };
+        self.check_exhausted(&caller.tenant).map_err(|wait| refused(who, wait))?;
         bucket.map_or(Ok(()), |bucket| bucket.check().map_err(|until| refused(who, self.wait(&until))))
     }
 
@@ -85,10 +101,11 @@ impl RateLimits {
         wanted: NonZeroU32,
         patience: Duration,
     ) -> Result<NonZeroU32, ApiError> {
-        let Some(bucket) = self.bucket(Some(tenant)) else { return Ok(wanted) };
+        let bucket = self.bucket(Some(tenant));
+        let take = |()| bucket.as_ref().map_or(Ok(wanted), |bucket| self.try_take_some(bucket, wanted));
         let deadline = Instant::now() + patience;
         loop {
-            let wait = match self.try_take_some(&bucket, wanted) {
+            let wait = match self.check_exhausted(tenant).and_then(take) {
                 Ok(taken) => return Ok(taken),
                 Err(wait) => wait,
             };
