@@ -6,8 +6,8 @@ use futures_util::future::join_all;
 use http::header::{IF_MATCH, IF_NONE_MATCH};
 use http::{Method, StatusCode};
 use plimsoll_wire::http::v1::{
-    Conflicts, Cursor, CursorsAnswer, CursorsRequest, Explanation, Health, HistoryPage, Projection, Readiness,
-    RetirementPage, UndeleteRequest, Undeleted,
+    Conflicts, Cursor, CursorsAnswer, CursorsRequest, DeleteRequest, Deletions, Explanation, Health, HistoryPage,
+    Projection, Readiness, RetirementPage, UndeleteRequest, Undeleted,
 };
 use plimsoll_wire::problem::{Kind, Problem};
 
@@ -256,6 +256,25 @@ impl Client {
             self.shared().recent_writes().forget(artifact_id);
         }
         Err(error)
+    }
+
+    /// Deletes up to 1,000 artifacts, each only if it still has its version on the node. It is retried as [`Client::delete`] is with a
+    /// version.
+    ///
+    /// # Errors
+    /// `forbidden` if an artifact is outside the token's prefixes, and then none is deleted; `not-ready` if the node is not current; or
+    /// the retries are exhausted. After an error some artifacts may be deleted, and it is safe to repeat the request.
+    pub async fn delete_all(&self, request: &DeleteRequest) -> Result<Deletions, Error> {
+        let mut call = Call::post_json("/retirements", request, Repeat::IdempotentHere);
+        if let Some(ack) = self.ack() {
+            ack.add_to(&mut call.headers);
+        }
+        let result = self.call_json(&Call { answer_bytes_max: PAGE_BYTES_MAX, ..call }).await;
+        // A read would otherwise wait for a transition that a deletion may hide.
+        for artifact in &request.artifacts {
+            self.shared().recent_writes().forget(&artifact.artifact_id);
+        }
+        result
     }
 
     /// Undoes the deletions that hide an artifact. The [outcome](Undeleted::outcome) says whether that has brought it back.

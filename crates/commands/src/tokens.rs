@@ -23,7 +23,7 @@ pub(crate) enum TokensCommand {
     #[command(after_help = "\
 Examples:
   $ plimsoll tokens create smugglr --tenant acme --scope projections:write
-  $ plimsoll tokens create web-ci --tenant acme --scope projections:read,projections:write --write-prefix web/
+  $ plimsoll tokens create web-ci --tenant acme --scope projections:read,projections:write,projections:repair --write-prefix web/
   $ umask 077
   $ plimsoll tokens create ci --tenant acme --scope read,write --expires 90d > ci.token")]
     Create(CreateArguments),
@@ -55,7 +55,7 @@ Examples:
 
 #[derive(Debug, Args)]
 pub(crate) struct CreateArguments {
-    /// The name, which histories show as the author. Tokens that write may share a name only if they have the same rights.
+    /// The name, which histories show as the author. A token that writes needs a name that no other writer has had.
     name: String,
     /// The tenant whose data the token can access. A new name creates a tenant.
     #[arg(long)]
@@ -63,15 +63,18 @@ pub(crate) struct CreateArguments {
     /// Create the tenant even if its name looks like a typing error for that of an existing one.
     #[arg(long)]
     new_tenant: bool,
-    /// The token's permissions: read, write, admin, backup, metrics, projections:read, projections:write or tokens. Separate several by
-    /// commas.
+    /// Give a new secret to the writer that has this name already. Its earlier tokens stay valid until you revoke them.
+    #[arg(long)]
+    rotate: bool,
+    /// The token's permissions: read, write, admin, backup, metrics, projections:read, projections:write, projections:repair or tokens.
+    /// Separate several by commas.
     #[arg(long, alias = "scopes", required = true, value_delimiter = ',')]
     scope: Vec<String>,
     /// Limit reading and writing to the artifacts whose ids begin with this text, such as web/. You can repeat this option. Only the scopes
-    /// projections:read and projections:write can be limited.
+    /// projections:read, projections:write and projections:repair can be limited.
     #[arg(long, value_name = "TEXT")]
     prefix: Vec<String>,
-    /// Like --prefix, but limit only writing.
+    /// Like --prefix, but limit only writing and repairing.
     #[arg(long, value_name = "TEXT")]
     write_prefix: Vec<String>,
     /// Accept prefixes that contain * or a comma, or do not end with a separator such as /. The prefix web also covers web-payroll/.
@@ -101,6 +104,7 @@ async fn create(client: &Client, arguments: &CreateArguments, printer: &mut Prin
     request.write_prefixes = Some(arguments.write_prefix.clone()).filter(|prefixes| !prefixes.is_empty());
     request.literal_prefixes = arguments.literal_prefixes;
     request.new_tenant = arguments.new_tenant;
+    request.rotate = arguments.rotate;
     let created = client.create_token(&request).await.map_err(Failure::request("create the token"))?;
     if let Err(failure) = printer.answer(&created, || created.secret.clone()).and_then(|()| printer.flush()) {
         let cause =

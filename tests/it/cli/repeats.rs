@@ -1,6 +1,7 @@
 //! The last `set` wins, and repeating a status keeps its age.
 
-use plimsoll_tests::cli::run;
+use plimsoll_tests::cli::{run, run_with};
+use plimsoll_tests::trace::transition;
 use serde_json::{Value, json};
 
 use super::dev_run::Regions;
@@ -67,4 +68,16 @@ fn a_pull_request_can_be_linked_to_a_status_whose_age_begins_before_a_retirement
     post(&node, &transition);
     assert_eq!(run(&node.url, &["set", "spec", "--pull-request", FIRST]).json()["produced_refs"][0]["url"], FIRST);
     assert_eq!(changes(&node, &["spec"]), ["now Linked acme/web#1", "now draft since 2025-01-01T00:00:00Z"]);
+}
+
+#[test]
+fn a_post_without_produced_refs_repeats_one_with_an_empty_list() {
+    let (node, _data) = node();
+    let without = |id: &str| json!({"artifact_id": "spec", "transition_id": id, "status": id});
+    let with = |id: &str| transition("spec", id, id, &[]);
+    assert_eq!([node.post(&with("t-1")).status, node.post(&without("t-1")).status], [201, 200]);
+    assert_eq!([node.post(&without("t-2")).status, node.post(&with("t-2")).status], [201, 200]);
+    let lines = [without("t-1"), without("t-3"), with("t-3")].map(|line| line.to_string()).join("\n");
+    let imported = run_with(&node.url, &["artifacts", "import", "-"], &lines).json();
+    assert_eq!([&imported["accepted"], &imported["repeated"]], [1, 2]);
 }

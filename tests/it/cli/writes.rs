@@ -1,5 +1,6 @@
 //! `plimsoll artifacts log`, `undo`, `redo` and `erase`, and `--as-of`.
 
+mod by_filter;
 mod decisions;
 mod deletions;
 mod erase;
@@ -58,7 +59,6 @@ impl Store {
     fn post(&self, author: &str, artifact: &str, id: &str, mut fields: Value) -> Run {
         fields["artifact_id"] = artifact.into();
         fields["transition_id"] = id.into();
-        fields["produced_refs"] = json!([]);
         let posted = self.shell(&format!("plimsoll artifacts post - --token secret-of-{author}"), &fields.to_string());
         assert_eq!(posted.code, 0, "{posted:?}");
         posted

@@ -1,24 +1,20 @@
-//! `plimsoll artifacts post` and `delete`.
+//! `plimsoll artifacts post`.
 
 use std::io::Read as _;
 
 use anyhow::Context as _;
 use plimsoll_client::wire::http::v1::{Accepted, NewTransition};
 use plimsoll_client::wire::problem::{Kind, Problem};
-use plimsoll_client::{Client, Outcome, PostOptions, Posted, Precondition};
-use serde_json::json;
+use plimsoll_client::{Client, PostOptions, Posted, Precondition};
 
 use super::arguments::PostArguments;
-use super::retired::{self, command_for, redo_command};
+use super::retired::{command_for, redo_command};
 use crate::failure::Failure;
 use crate::input::open;
 use crate::printer::{Printer, shell_word};
 
 /// A node takes no more.
 const BODY_BYTES_MAX: u64 = 1024 * 1024;
-
-const UNCONFIRMED_RETIREMENT: &str = "The artifact is deleted, and replication continues. To wait again, repeat the command: \
-    `not-projected` then means that enough disks have the deletion.";
 
 pub(crate) async fn post(client: &Client, arguments: &PostArguments, printer: &mut Printer) -> Result<(), Failure> {
     let mut text = Vec::new();
@@ -42,7 +38,7 @@ pub(crate) async fn post(client: &Client, arguments: &PostArguments, printer: &m
         Posted::Accepted(body) => format!("accepted {}", body.committed_version),
         Posted::Repeated(body) => format!("repeated {}", body.committed_version),
     })?;
-    if posted.body().undone {
+    if posted.body().undone || posted.body().purged {
         return remark_undone(posted.body(), printer);
     }
     // A callback never gives the status.
@@ -56,13 +52,16 @@ pub(crate) async fn post(client: &Client, arguments: &PostArguments, printer: &m
     Ok(())
 }
 
-/// Says that a post has repeated an undone transition.
+/// Says that a post has repeated a transition that is undone or purged.
 pub(super) fn remark_undone(accepted: &Accepted, printer: &mut Printer) -> Result<(), Failure> {
     printer.flush()?;
-    let command = redo_command(&accepted.artifact_id, &accepted.transition_id);
-    printer.remark(format!(
-        "This transition was undone, and a repeat does not change that. After a purge, post it with a new id. Otherwise, run: {command}"
-    ));
+    printer.remark(if accepted.purged {
+        "Nothing was stored: the transition with this id is purged, and its id stays taken. Post it with a new id."
+            .to_owned()
+    } else {
+        let command = redo_command(&accepted.artifact_id, &accepted.transition_id);
+        format!("This transition was undone, and a repeat does not change that. To bring it back, run: {command}")
+    });
     Ok(())
 }
 
@@ -86,47 +85,6 @@ fn parse(text: &[u8]) -> Result<NewTransition, Problem> {
         let kind = if error.is_data() { Kind::InvalidField } else { Kind::NotJson };
         Problem::new(kind, format!("the file is not one transition: {error}"))
     })
-}
-
-pub(crate) async fn delete(
-    client: &Client,
-    artifact_ids: &[String],
-    precondition: &Precondition,
-    printer: &mut Printer,
-) -> Result<(), Failure> {
-    if matches!(precondition, Precondition::Token(_)) && artifact_ids.len() > 1 {
-        return Err(Failure::Config { detail: "--if-match needs a single artifact".to_owned() });
-    }
-    let mut deleted_before = None;
-    for artifact_id in artifact_ids {
-        let tried = format!("delete {artifact_id:?}");
-        match client.delete_if(artifact_id, precondition).await {
-            Ok(()) => {
-                printer.answer(&json!({"artifact_id": artifact_id, "retired": true}), || {
-                    format!("deleted {artifact_id}")
-                })?;
-            }
-            Err(error)
-                if *precondition == Precondition::NotProjected && error.kind() == Some(Kind::ProjectionMoved) =>
-            {
-                printer.answer(&json!({"artifact_id": artifact_id, "retired": false}), || {
-                    format!("skipped {artifact_id}: it has a status")
-                })?;
-            }
-            // So a repeated command continues where it was interrupted.
-            Err(error)
-                if error.kind() == Some(Kind::NotProjected) && retired::is_deleted(client, artifact_id).await =>
-            {
-                let hint = Some("It is deleted already. Any other artifacts were deleted now.".into());
-                deleted_before.get_or_insert_with(|| Failure::Request { tried, error: Box::new(error), hint });
-            }
-            Err(error) => {
-                let hint = (error.outcome() == Outcome::Applied).then(|| UNCONFIRMED_RETIREMENT.into());
-                return Err(Failure::Request { tried, error: Box::new(error), hint });
-            }
-        }
-    }
-    deleted_before.map_or(Ok(()), Err)
 }
 
 #[cfg(test)]

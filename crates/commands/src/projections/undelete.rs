@@ -7,11 +7,11 @@ use std::collections::BTreeSet;
 use futures_util::{StreamExt as _, stream};
 use plimsoll_client::wire::http::v1::{Retirement, UndeleteOutcome, UndeleteRequest, Undeleted, UndoRequest};
 use plimsoll_client::wire::problem::Kind;
-use plimsoll_client::{Client, UnixNanos};
-use plimsoll_node::platform::system_time;
+use plimsoll_client::{Client, Error, Repair, UnixNanos};
 use serde_json::{Value, json};
 
 use super::arguments::UndeleteArguments;
+use super::repair_access::{catch_up, repairable};
 use super::retired::{PAGE_ITEMS, command_for, redo_advice, when_and_who};
 use super::staleness;
 use super::times::exact_text;
@@ -28,7 +28,7 @@ pub(crate) async fn undelete(
     arguments: &UndeleteArguments,
     printer: &mut Printer,
 ) -> Result<(), Failure> {
-    let is_current = catch_up(client).await?;
+    let deletions = look_for_deletions(client, arguments).await.map_err(Failure::request("look for deletions"))?;
     let targets = match arguments.since {
         Some(since) => retired_since(client, since, arguments.author.as_deref()).await?,
         None => arguments.artifact_ids.iter().cloned().collect(),
@@ -38,7 +38,6 @@ pub(crate) async fn undelete(
     let mut outcomes = outcomes.buffered(ARTIFACTS_AT_ONCE);
     let (mut all, mut restored, mut exit) = (0_usize, 0_usize, Exit::Done);
     let mut come_back = 0;
-    let mut may_miss_deletions = arguments.since.is_some();
     while let Some((artifact_id, outcome)) = outcomes.next().await {
         let outcome = outcome.or_else(Outcome::of_failure).inspect_err(|_| {
             printer.remark("plimsoll: stopped; the same command continues.");
@@ -48,7 +47,6 @@ pub(crate) async fn undelete(
             continue;
         }
         all += 1;
-        may_miss_deletions |= matches!(outcome, Outcome::NotRetired);
         restored += usize::from(matches!(outcome, Outcome::Restored(_) | Outcome::WouldRestore(_)));
         if exit == Exit::Done {
             exit = outcome.exit();
@@ -66,8 +64,9 @@ pub(crate) async fn undelete(
         (all, false) => printer.remark(format!("{restored} of {all} artifacts were restored.")),
     }
     if let Some(since) = arguments.since.filter(|_| come_back > 0) {
-        let author =
-            arguments.author.as_ref().map(|author| format!(" {}", shell_option("author", author))).unwrap_or_default();
+        let shared = if arguments.shared_author { " --shared-author" } else { "" };
+        let author = arguments.author.as_ref().map(|author| format!(" {}{shared}", shell_option("author", author)));
+        let author = author.unwrap_or_default();
         let command = format!("plimsoll artifacts undo --deletions --since {}{author}", exact_text(since));
         printer.remark_or(&json!({"came_back": come_back, "command": command}), || {
             let artifacts = counted(come_back, "artifact");
@@ -76,25 +75,41 @@ pub(crate) async fn undelete(
             )
         });
     }
-    if exit != Exit::Done {
-        return Err(Failure::Lines(exit));
+    check_current(client, &deletions, printer).await?;
+    if arguments.since.is_some() && deletions.none_selected {
+        let detail =
+            "no deletion matches the options. Check them against `plimsoll artifacts log --deletions`".to_owned();
+        return Err(Failure::Missing { detail });
     }
-    let freshness = if may_miss_deletions { client.freshness().await.unwrap_or_default() } else { None };
-    staleness::fail_if_stale(freshness, "deletions may have been missed", printer)?;
-    if may_miss_deletions && !is_current {
-        let detail = "deletions may have been missed, because the node cannot reach all members".to_owned();
-        return Err(Failure::Passing { detail });
+    match exit {
+        Exit::Done => Ok(()),
+        _ if restored > 0 && !arguments.dry_run => Err(Failure::Lines(Exit::Incomplete)),
+        _ => Err(Failure::Lines(exit)),
     }
-    Ok(())
 }
 
-/// Lets the node fetch the writes of the other members, as it does before each undo. Returns whether it has them all.
-async fn catch_up(client: &Client) -> Result<bool, Failure> {
-    let mut nothing = UndoRequest::default();
-    nothing.selection.since = Some(system_time().to_text());
-    nothing.selection.deletions = true;
-    nothing.dry_run = true;
-    Ok(client.undo(&nothing).await.map_err(Failure::request("look for deletions"))?.current)
+/// A dry run of an undo, before which the node fetches the writes of the other members. With `--since`, it also checks the options.
+async fn look_for_deletions(client: &Client, arguments: &UndeleteArguments) -> Result<Repair, Error> {
+    let Some(since) = arguments.since else { return catch_up(client, None).await };
+    let mut request = UndoRequest::default();
+    request.selection.since = Some(since.to_text());
+    request.selection.author.clone_from(&arguments.author);
+    request.selection.shared_author = arguments.shared_author;
+    request.selection.deletions = true;
+    request.dry_run = true;
+    client.undo(&request).await
+}
+
+/// Another region may have deleted any of the artifacts, even one that is restored here.
+async fn check_current(client: &Client, deletions: &Repair, printer: &mut Printer) -> Result<(), Failure> {
+    if deletions.current {
+        return Ok(());
+    }
+    staleness::warn_if_stale(client.freshness().await.unwrap_or_default(), printer)?;
+    let members = staleness::regions(&deletions.regions_missing).unwrap_or_else(|| "other members".to_owned());
+    Err(Failure::Passing {
+        detail: format!("the node may lack deletions from {members}. Repeat the command once it has them"),
+    })
 }
 
 async fn retired_since(client: &Client, since: UnixNanos, author: Option<&str>) -> Result<BTreeSet<String>, Failure> {
@@ -103,7 +118,8 @@ async fn retired_since(client: &Client, since: UnixNanos, author: Option<&str>) 
         async |query: &_| client.retirements(Some(&since), author, query).await.map(|page| (page.items, page.next));
     let retirements = all_items(Some(PAGE_ITEMS), fetch).await;
     let retirements = retirements.map_err(Failure::request("list the deleted artifacts"))?;
-    Ok(retirements.into_iter().map(|retirement| retirement.artifact_id).collect())
+    let within = repairable(&client.rights().await.map_err(Failure::request("list the deleted artifacts"))?);
+    Ok(retirements.into_iter().map(|retirement| retirement.artifact_id).filter(|id| within.covers(id)).collect())
 }
 
 async fn restore(client: &Client, artifact_id: &str, arguments: &UndeleteArguments) -> Result<Outcome, Failure> {
@@ -195,7 +211,9 @@ impl Outcome {
 
     fn text(&self, artifact_id: &str) -> String {
         let of_life = |Undeleted { status, refs, retirement, .. }: &Undeleted| {
-            let (status, refs) = (status.as_deref().unwrap_or_default(), counted(refs.unwrap_or(0), "ref"));
+            // The token may not be allowed to read the artifact.
+            let Some(status) = status else { return artifact_id.to_owned() };
+            let refs = counted(refs.unwrap_or(0), "ref");
             let retired = retirement.as_ref().map(when_and_who).unwrap_or_default();
             format!("{artifact_id}: {status}, with {refs} (deleted {retired})")
         };

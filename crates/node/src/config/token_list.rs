@@ -26,7 +26,7 @@ const COMMA_BETWEEN_SCOPES: &str = "begins with a scope, so it seems to be the r
 fn continues_the_scopes(entry: &str) -> bool {
     let is_scope = |text: &str| text.parse::<Scopes>().is_ok();
     match entry.split(':').collect::<Vec<_>>()[..] {
-        ["projections", "read" | "write", ..] => true,
+        ["projections", "read" | "write" | "repair", ..] => true,
         [first] => is_scope(first),
         [first, name] => {
             let is_misspelt = || Scopes::from_bits(u16::MAX).names().iter().any(|scope| is_typo_of(first, scope));

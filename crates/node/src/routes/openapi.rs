@@ -56,8 +56,9 @@ struct Bearer;
 impl Modify for Bearer {
     fn modify(&self, openapi: &mut OpenApi) {
         let description = "An API token of one tenant, or a JWT of a configured issuer. Its scopes allow it to read (`read`), to write \
-            (`write`), and to manage the cluster (`admin`). `projections:read` allows only the reads of projections, and \
-            `projections:write` only posts of transitions. A node can be configured to allow reads without a token.";
+            (`write`), and to manage the cluster (`admin`). `projections:read` allows only the reads of projections, \
+            `projections:write` only posts of transitions, and `projections:repair` only deleting, undeleting, undoing and redoing. \
+            A node can be configured to allow reads without a token.";
         let scheme = HttpBuilder::new().scheme(HttpAuthScheme::Bearer).description(Some(description)).build();
         let components = openapi.components.get_or_insert_default();
         components.add_security_scheme("bearer", SecurityScheme::Http(scheme));

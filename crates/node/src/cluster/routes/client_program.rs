@@ -31,7 +31,8 @@ problems! {
 
 /// Download the command line
 ///
-/// The program that this node runs, so that client and cluster match. Any scope but `projections:read` and `projections:write` opens it.
+/// The program that this node runs, so that client and cluster match. A limited token opens it, and so does any scope but `tokens` and
+/// those that begin with `projections:`.
 /// It runs on the node's operating system
 /// and processor, with the node's C library or a newer one.
 #[utoipa::path(

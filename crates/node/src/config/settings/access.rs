@@ -15,7 +15,7 @@ pub(super) const SETTINGS: &[Setting] = &[
         default: "",
         meaning: "The API tokens of clients, at most 256. Each is `tenant:secret`, `tenant:secret:scopes` or \
                   `tenant:secret:scopes:name`, separated by commas. Scopes are `read`, `write`, `admin`, `backup`, `metrics`, \
-                  `tokens`, `projections:read` and `projections:write`, joined by `+`; the default \
+                  `tokens`, `projections:read`, `projections:write` and `projections:repair`, joined by `+`; the default \
                   is `read+write`. The ledger records the name as the author of a change; the default is the name of the tenant. A \
                   secret has 1 to 256 of the characters A-Z a-z 0-9 - . _ ~ + / and can end in `=` characters. It needs at least 16 \
                   unless the node listens only on loopback addresses. Two tokens cannot have \

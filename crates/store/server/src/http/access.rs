@@ -25,10 +25,12 @@ use super::api_token::{GENERATED_PREFIX, SecretKind};
 pub use super::caller::Caller;
 use super::configured_tokens::ConfiguredTokens;
 use super::error::ApiError;
+use super::issuers::options::Rule;
 use super::issuers::refusal::Refusal;
 use super::issuers::{Issuers, RECHECK_INTERVAL};
 use super::limited_writer::LimitedWriter;
 use super::managed_token;
+use super::namesakes::Namesake;
 use super::prefix_access::Reader;
 use super::scopes::{Grant, Need};
 pub use super::scopes::{SECRET_BYTES_MAX, Scope, Scopes, TokenRule};
@@ -223,7 +225,24 @@ impl Access {
                 .set
                 .valid(self.now())
                 .any(|known| managed_token::grant_of(known).clashes_with(&new))
-            || self.issuers.rules().any(|rule| rule.clashes_with(&new))
+            || self.issuers.rules().filter_map(Rule::named_grant).any(|grant| grant.clashes_with(&new))
+    }
+
+    /// The API tokens, even revoked and expired ones, and the rules of issuers that give a name to a writer.
+    pub fn namesakes(&self, tenant: &TenantId, name: &str) -> Vec<Namesake> {
+        let (configured, managed) = (self.tokens.borrow(), self.managed.borrow());
+        let of_tokens = configured.of_settings.iter().map(|token| token.grant.clone());
+        let of_settings =
+            of_tokens.chain(self.issuers.rules().filter_map(Rule::named_grant)).map(|grant| (grant, None));
+        let managed = managed.set.after(None).filter_map(|entry| Some((entry.id, entry.token.as_ref()?)));
+        let all = of_settings.chain(managed.map(|(id, token)| (managed_token::grant_of(token), Some((id, token)))));
+        let named =
+            all.filter(|(grant, _)| grant.tenant == *tenant && grant.actor.as_str() == name && grant.is_author());
+        let namesake = |(grant, managed): (Grant, Option<(_, &ManagedToken)>)| Namesake {
+            writable: grant.limits.write,
+            managed: managed.map(|(id, token)| (id, token.clone())),
+        };
+        named.map(namesake).collect()
     }
 
     /// The limited tokens that may have written as this author. Revoked and expired ones count, because their writes stay.
@@ -232,7 +251,8 @@ impl Access {
         let managed = managed.set.after(None).filter_map(|entry| entry.token.as_ref().map(managed_token::grant_of));
         let grants = configured.of_settings.iter().map(|token| token.grant.clone()).chain(managed);
         let named = grants.filter(|grant| grant.tenant == *tenant && grant.actor.as_str() == author.as_str());
-        let limited = named.filter(|grant| grant.limits.is_limited()).map(|grant| LimitedWriter::of(&grant.writable()));
+        let limited = named.filter(|grant| grant.limits.is_limited());
+        let limited = limited.map(|grant| LimitedWriter::of(&grant.writable().union(&grant.repairable())));
         limited.chain(self.issuers.limited_writers(tenant, author)).collect()
     }
 
@@ -299,6 +319,7 @@ impl Access {
                 scopes: scopes.names(),
                 read_prefixes: texts(readable),
                 write_prefixes: Vec::new(),
+                repair_prefixes: Vec::new(),
                 time,
             };
             return Ok((caller, rights));
@@ -310,6 +331,7 @@ impl Access {
             scopes: grant.scopes.names(),
             read_prefixes: texts(grant.readable()),
             write_prefixes: texts(grant.writable()),
+            repair_prefixes: texts(grant.repairable()),
             time,
         };
         Ok((grant.into(), rights))

@@ -95,16 +95,16 @@ impl BearerToken {
     ///
     /// # Errors
     /// The name breaks a rule.
-    pub fn named(self, name: &str) -> Result<Self, TokenRule> {
-        let actor = Actor::parse(name).map_err(TokenRule::Name)?;
-        Ok(Self { grant: Grant { actor, ..self.grant }, ..self })
+    pub fn named(mut self, name: &str) -> Result<Self, TokenRule> {
+        self.grant.actor = Actor::parse(name).map_err(TokenRule::Name)?;
+        Ok(self)
     }
 
     /// Limits it to prefixes.
     #[doc(hidden)]
     pub fn limited(self, lists: PrefixLists<String>) -> Result<Self, PrefixError> {
-        let limits = lists.into_limits(self.grant.scopes)?;
-        Ok(Self { grant: Grant { limits, ..self.grant }, ..self })
+        let Grant { tenant, actor, scopes, .. } = self.grant;
+        Ok(Self { grant: Grant::new(tenant, actor, scopes, lists.into_limits(scopes)?), ..self })
     }
 
     #[doc(hidden)]

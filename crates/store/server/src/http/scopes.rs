@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::str::FromStr;
+use std::sync::Arc;
 
 use plimsoll_domain::id::{Actor, TenantId, TextRule};
 use plimsoll_domain::prefixes::{PrefixLimits, Prefixes};
@@ -11,7 +12,8 @@ use thiserror::Error;
 pub const SECRET_BYTES_MAX: usize = 256;
 
 /// The names of all scopes, for messages.
-pub const SCOPE_NAMES: &str = "read, write, admin, backup, metrics, tokens, projections:read or projections:write";
+pub const SCOPE_NAMES: &str =
+    "read, write, admin, backup, metrics, tokens, projections:read, projections:write or projections:repair";
 
 // Managed tokens store these bits, so they never change.
 const READ: u16 = Scope::Read as u16;
@@ -24,8 +26,10 @@ const PROJECTIONS_WRITE: u16 = 64;
 const TOKENS: u16 = 128;
 /// The routes below `/cluster`, without the rights that `admin` has on the data of a tenant. Only the operator token has it.
 const CLUSTER: u16 = 256;
+/// An earlier release keeps this bit in a managed token, and none of its routes looks at it.
+const PROJECTIONS_REPAIR: u16 = 512;
 
-const NAMES: [(u16, &str); 8] = [
+const NAMES: [(u16, &str); 9] = [
     (READ, "read"),
     (WRITE, "write"),
     (ADMIN, "admin"),
@@ -33,6 +37,7 @@ const NAMES: [(u16, &str); 8] = [
     (METRICS, "metrics"),
     (PROJECTIONS_READ, "projections:read"),
     (PROJECTIONS_WRITE, "projections:write"),
+    (PROJECTIONS_REPAIR, "projections:repair"),
     (TOKENS, "tokens"),
 ];
 
@@ -65,7 +70,7 @@ impl Scope {
 }
 
 /// The permissions of a token. Besides each [`Scope`] there are `backup`, `metrics` and `tokens`, which are about all tenants, and
-/// `projections:read` and `projections:write`, which are parts of `read` and `write`.
+/// `projections:read`, `projections:write` and `projections:repair`, which are parts of `read` and `write`.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Scopes(u16);
 
@@ -108,7 +113,7 @@ impl Scopes {
 
     /// Whether all of them can be limited to prefixes.
     pub(crate) const fn can_be_limited(self) -> bool {
-        self.0 & !(PROJECTIONS_READ | PROJECTIONS_WRITE) == 0
+        self.0 & !(PROJECTIONS_READ | PROJECTIONS_WRITE | PROJECTIONS_REPAIR) == 0
     }
 
     /// Whether one of them is about the token's own tenant.
@@ -116,9 +121,9 @@ impl Scopes {
         self.0 & !(BACKUP | METRICS | TOKENS) != 0
     }
 
-    /// Those that count in the console, which writes nothing and shows more than projections.
+    /// Those that count in the console, which writes nothing.
     pub(crate) const fn in_console(self) -> Self {
-        Self(self.0 & (READ | ADMIN))
+        Self(self.0 & (READ | PROJECTIONS_READ | ADMIN))
     }
 }
 
@@ -149,6 +154,10 @@ pub struct Need(u16);
 impl Need {
     pub const READ_PROJECTIONS: Self = Self(READ | PROJECTIONS_READ);
     pub(crate) const POST_TRANSITIONS: Self = Self(WRITE | PROJECTIONS_WRITE);
+    /// To delete, undelete, undo and redo.
+    pub(crate) const REPAIR_PROJECTIONS: Self = Self(WRITE | PROJECTIONS_REPAIR);
+    /// To be the author of any write.
+    pub(crate) const CHANGE_PROJECTIONS: Self = Self(WRITE | PROJECTIONS_WRITE | PROJECTIONS_REPAIR);
     pub(crate) const BACKUP: Self = Self(BACKUP);
     pub(crate) const METRICS: Self = Self(METRICS);
     pub const MANAGE_TOKENS: Self = Self(TOKENS);
@@ -179,19 +188,22 @@ pub struct Grant {
     pub actor: Actor,
     pub(crate) scopes: Scopes,
     pub(crate) limits: PrefixLimits,
+    /// It equals `limits.write`, unless several rules were added up: a rule for posting never widens one for repairing.
+    pub(super) repair_limit: Prefixes,
     /// Why a matching rule of its issuer has added nothing. Refusals then say so.
     pub(crate) unused_rule: Option<UnusedRule>,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum UnusedRule {
     NotTheFirst,
-    WithoutPrefix,
+    /// It has the reason why the token's claims give no prefix.
+    WithoutPrefix(Arc<str>),
 }
 
 impl Grant {
-    pub(crate) const fn new(tenant: TenantId, actor: Actor, scopes: Scopes, limits: PrefixLimits) -> Self {
-        Self { tenant, actor, scopes, limits, unused_rule: None }
+    pub(crate) fn new(tenant: TenantId, actor: Actor, scopes: Scopes, limits: PrefixLimits) -> Self {
+        Self { tenant, actor, scopes, repair_limit: limits.write.clone(), limits, unused_rule: None }
     }
 
     /// The artifacts that it can read. Without a scope for that, there are none.
@@ -203,17 +215,28 @@ impl Grant {
         if self.scopes.allow(Need::POST_TRANSITIONS) { self.limits.write.clone() } else { Prefixes::of([]) }
     }
 
+    pub(crate) fn repairable(&self) -> Prefixes {
+        if self.scopes.allow(Need::REPAIR_PROJECTIONS) { self.repair_limit.clone() } else { Prefixes::of([]) }
+    }
+
+    /// Whether it can make writes, which then have its name.
+    pub(crate) fn is_author(&self) -> bool {
+        self.scopes.allow(Need::CHANGE_PROJECTIONS)
+    }
+
     /// Whether both would write as one author, although their rights differ. An undo by author could not tell them apart.
     pub(crate) fn clashes_with(&self, other: &Self) -> bool {
         (&self.tenant, &self.actor) == (&other.tenant, &other.actor)
             && (self.scopes, &self.limits) != (other.scopes, &other.limits)
-            && [self, other].iter().all(|grant| grant.scopes.allow(Need::POST_TRANSITIONS))
+            && self.is_author()
+            && other.is_author()
     }
 
-    /// Adds the rights of another grant of the same tenant, separately for reading and for writing.
+    /// Adds the rights of another grant of the same tenant, separately for reading, for posting and for repairing.
     pub(crate) fn add(&mut self, other: &Self) {
         let (read, write) = (self.readable().union(&other.readable()), self.writable().union(&other.writable()));
         let is_limited = self.limits.is_limited() || other.limits.is_limited();
+        self.repair_limit = self.repairable().union(&other.repairable());
         self.scopes = Scopes(self.scopes.0 | other.scopes.0);
         if is_limited {
             self.limits = PrefixLimits { read, write };
@@ -221,14 +244,15 @@ impl Grant {
     }
 
     /// The end of the detail of a 403.
-    pub(crate) const fn note_on_rules(&self) -> &'static str {
-        match self.unused_rule {
-            None => "",
+    pub(crate) fn note_on_rules(&self) -> String {
+        match &self.unused_rule {
+            None => String::new(),
             Some(UnusedRule::NotTheFirst) => {
                 ". Several rules of its issuer match, and only the first applies unless the issuer has `combine_rules = true`"
+                    .to_owned()
             }
-            Some(UnusedRule::WithoutPrefix) => {
-                ". A rule of its issuer matches but grants nothing, because the claim in its prefix is missing or empty, or contains a /"
+            Some(UnusedRule::WithoutPrefix(reason)) => {
+                format!(". A rule of its issuer matches but grants nothing, because {reason}")
             }
         }
     }

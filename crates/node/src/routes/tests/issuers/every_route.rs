@@ -6,20 +6,27 @@ use super::*;
 use crate::cluster_key::{ClusterKey, ClusterKeys};
 use crate::routes::openapi_json;
 
-const SCOPES: [&str; 8] =
-    ["read", "write", "admin", "backup", "metrics", "projections:read", "projections:write", "tokens"];
+const SCOPES: [&str; 9] = [
+    "read",
+    "write",
+    "admin",
+    "backup",
+    "metrics",
+    "projections:read",
+    "projections:write",
+    "projections:repair",
+    "tokens",
+];
 
 /// The scopes that open a route, as the manual has them.
 fn opened_by(method: &str, path: &str) -> &'static [&'static str] {
     match (method, path.split('/').nth(1).unwrap()) {
-        // It needs `write` and the right to read, so no single scope opens it.
-        ("POST", _) if path.ends_with("/undelete") => &[],
-        ("DELETE", "projection" | "projections") => &["write"],
+        _ if is_repair(method, path) => &["write", "projections:repair"],
         ("POST", "projections") if path != "/projections/cursors" => &["write", "projections:write"],
         (_, "projection" | "projections" | "conflicts" | "statuses" | "status-groups" | "retirements" | "nodes") => {
             &["read", "projections:read"]
         }
-        ("GET", "writes" | "attribute-values") => &["read", "projections:read"],
+        ("GET", "writes" | "attribute-values" | "attribute-names") => &["read", "projections:read"],
         ("POST", _) if path == "/writes/erase" => &["admin"],
         (_, "whoami") => &SCOPES,
         (_, "client") => &SCOPES[..5],
@@ -31,6 +38,15 @@ fn opened_by(method: &str, path: &str) -> &'static [&'static str] {
         ("PUT", _) if path == "/validation/queues/{queue}" => &["admin"],
         ("GET", _) => &["read"],
         _ => &["write"],
+    }
+}
+
+/// Whether a route deletes, undeletes, undoes or redoes.
+pub(super) fn is_repair(method: &str, path: &str) -> bool {
+    match method {
+        "DELETE" => path.starts_with("/projection"),
+        "POST" => path.ends_with("/undelete") || matches!(path, "/retirements" | "/writes/undo" | "/writes/redo"),
+        _ => false,
     }
 }
 

@@ -38,7 +38,8 @@ async fn a_rule_that_yields_no_prefix_grants_nothing_and_no_later_rule_applies()
     let issuer = Issuer::with(&(rule("staff", "acme", &of_teams) + &rule("staff", "acme", BOTH)));
     let rights = async |groups| issuer.rights(json!({"roles": "staff", "groups": groups})).await;
     assert_eq!(rights(json!(["web", "api"])).await, json!([[""], ["teams/api/", "teams/web/"]]));
-    for groups in [json!([]), json!(["/web"]), json!(""), Value::Null] {
+    assert_eq!(rights(json!(["/web", "/sales/api"])).await, json!([[""], ["teams/web/"]]));
+    for groups in [json!([]), json!(["/sales/web"]), json!(""), Value::Null] {
         assert_eq!(rights(groups).await, 403);
     }
 }
@@ -64,6 +65,45 @@ async fn rules_add_up_only_if_the_issuer_says_so_and_only_in_one_tenant() {
     assert_eq!(combined.rights(json!({"roles": ["editors", "auditors"]})).await, json!([[""], []]));
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_rule_for_posting_and_one_for_repairing_do_not_widen_each_other() {
+    let rules = [
+        rule("editors", "acme", &format!("{BOTH}\nwrite_prefixes = ['shared/']")),
+        rule("owners", "acme", "scopes = ['projections:repair']\nwrite_prefixes = ['teams/{groups}/']"),
+        rule("bots", "acme", BOTH),
+    ];
+    let issuer = Issuer::with(&format!("combine_rules = true\n{}", rules.concat()));
+    for (role, writable) in [("editors", "shared/"), ("bots", "")] {
+        let claims = json!({"roles": [role, "owners"], "groups": ["web"]});
+        let rights = issuer.ask(Request::get("/whoami"), &claims).await;
+        assert_eq!(
+            [&rights["write_prefixes"], &rights["repair_prefixes"]],
+            [&json!([writable]), &json!(["teams/web/"])]
+        );
+        assert_eq!(issuer.ask(Request::delete("/projections/shared%2F1"), &claims).await["status"], 403);
+        assert_eq!(issuer.ask(Request::delete("/projections/teams%2Fweb%2F1"), &claims).await["status"], 404);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_refusal_says_that_the_issuer_has_left_out_the_groups() {
+    let of_teams = rule("staff", "acme", &format!("{BOTH}\nwrite_prefixes = ['teams/{{groups}}/']"));
+    let by_group = format!("[[rules]]\nclaims.groups = 'web'\ntenant = 'acme'\n{BOTH}\n");
+    let combined = format!("combine_rules = true\n{}{of_teams}", rule("staff", "acme", READ));
+    for rules in [of_teams, by_group, combined] {
+        let claims = json!({"roles": "staff", "_claim_names": {"groups": "src1"}});
+        let refusal = Issuer::with(&rules).ask(Request::post("/projections/transitions"), &claims).await;
+        assert!(refusal["detail"].as_str().unwrap().contains("too many groups"), "{refusal}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_author_can_come_from_a_nested_claim() {
+    let issuer = Issuer::with(&rule("pods", "acme", &format!("{BOTH}\nauthor_claim = 'kubernetes.io.pod.name'")));
+    let claims = json!({"roles": "pods", "kubernetes.io": {"pod": {"name": "smugglr-0"}}});
+    assert_eq!(issuer.ask(Request::get("/whoami"), &claims).await["author"], "smugglr-0");
+}
+
 #[test]
 fn wrong_prefixes_in_a_rule_are_refused() {
     let with = |rights: &str| parse(&format!("url = '{ISSUER}'\naudience = 'a'\n{}", rule("staff", "acme", rights)));
@@ -71,7 +111,7 @@ fn wrong_prefixes_in_a_rule_are_refused() {
         (format!("{BOTH}\nprefixes = 'web/'"), "prefixes: must be a list"),
         (format!("{BOTH}\nprefixes = ['teams/{{groups}}']"), "item 1 must have a / directly after {groups}"),
         (format!("{BOTH}\nprefixes = ['a/{{groups}}/']\nwrite_prefixes = ['a/{{sub}}/']"), "write_prefixes: "),
-        ("scopes = ['write']\nprefixes = ['web/']".to_owned(), "only the scopes projections:read and"),
+        ("scopes = ['write']\nprefixes = ['web/']".to_owned(), "only the scopes projections:read,"),
     ] {
         let error = with(&rights).unwrap_err();
         assert!(error.contains(words), "{error}");

@@ -1,5 +1,8 @@
 //! Tokens that are limited to prefixes, at every route, beside the data of another team.
 
+mod console;
+mod repairs;
+
 use axum::http::Response;
 use futures_util::future::join_all;
 use plimsoll_domain::id::{NodeId, TenantId};
@@ -8,7 +11,7 @@ use plimsoll_domain::timestamp::Timestamp;
 use plimsoll_wire::record::v1::StoredFact;
 use tokio::time::timeout;
 
-use super::every_route::{example_of, routes_with_tokens};
+use super::every_route::{example_of, is_repair, routes_with_tokens};
 use super::*;
 
 /// It is in every text of the other team.
@@ -21,7 +24,8 @@ const OURS: [&str; 3] = ["shared/1", "teams/web/1", "teams/web/2"];
 const ALL: &str = "secret-all";
 
 const RULE: &str = "[[rules]]\nclaims = { sub = 'ann' }\ntenant = 'acme'\n\
-                    scopes = ['projections:read', 'projections:write']\nprefixes = ['shared/', 'teams/{groups}/']\n";
+                    scopes = ['projections:read', 'projections:write', 'projections:repair']\n\
+                    prefixes = ['shared/', 'teams/{groups}/']\n";
 
 struct Teams {
     node: Node,
@@ -41,7 +45,7 @@ impl Teams {
         let key = Key::new("one");
         let api_tokens = [format!("acme:{ALL}:read+write+admin"), "operators:secret-tokens:tokens".to_owned()];
         let node = Node::with(&Server::with(&[key.jwk()]), RULE, &api_tokens);
-        let scopes = ["projections:read", "projections:write"];
+        let scopes = ["projections:read", "projections:write", "projections:repair"];
         let request = json!({"name": "web", "tenant": "acme", "scopes": scopes, "prefixes": ["teams/web/", "shared/"]});
         let (_, created) = managed_tokens::call(&node, "POST", "/tokens", &request).await;
         let limited =
@@ -127,6 +131,8 @@ enum Expected {
     ChecksArtifact,
     /// It checks each artifact in its body.
     ChecksBody,
+    /// It deletes, undeletes, undoes or redoes.
+    Repairs,
     /// It has no data of artifacts.
     Open,
     Refuses,
@@ -140,7 +146,7 @@ fn expected(method: &str, path: &str, start_of_feed: &str) -> Expected {
     let of_log = "since=2000-01-01T00:00:00Z";
     match (method, path) {
         ("GET", "/projections") => filters(&[&of_lists[..], &["order=since", "search=mark", "limit=1"]].concat()),
-        ("GET", "/status-groups") => filters(&of_lists),
+        ("GET", "/status-groups" | "/attribute-names") => filters(&of_lists),
         ("GET", "/attribute-values") => Expected::Filters(of_lists.map(|query| format!("name=marker&{query}")).into()),
         ("GET", "/projections/changes") => {
             let resumed = format!("last_event_id={start_of_feed}");
@@ -154,6 +160,7 @@ fn expected(method: &str, path: &str, start_of_feed: &str) -> Expected {
             Expected::ChecksBody
         }
         ("GET", "/whoami" | "/nodes" | "/client" | "/metrics") => Expected::Open,
+        _ if is_repair(method, path) => Expected::Repairs,
         _ => Expected::Refuses,
     }
 }
@@ -179,11 +186,13 @@ async fn no_route_shows_or_changes_anything_outside_the_prefixes() {
             match expected(&method, &path, &start_of_feed.to_string()) {
                 Expected::Filters(queries) => {
                     for (place, query) in queries.iter().enumerate() {
-                        // They ask at the same time, and then again, so they would share a scan, its result or a feed.
+                        // They ask at the same time, and then again, so they would share an index, its rows or a feed.
                         let address = format!("{path}?{query}");
                         let ask = || join_all([ALL, token, ALL].map(|token| teams.send("GET", &address, token, "")));
                         for mut answers in [ask().await, ask().await] {
-                            assert!(answers.iter().all(|(status, _)| *status == 200), "{address}: {answers:?}");
+                            let of_limited = if query.contains("prefix=a-") { 403 } else { 200 };
+                            let statuses = Vec::from_iter(answers.iter().map(|(status, _)| *status));
+                            assert_eq!(statuses, [200, of_limited, 200], "{address}: {answers:?}");
                             assert!(
                                 place > 0 || (answers[0].1.contains(MARKER) && answers[2].1.contains(MARKER)),
                                 "{address}"
@@ -223,6 +232,7 @@ async fn no_route_shows_or_changes_anything_outside_the_prefixes() {
                         assert_eq!(ask(artifact).await, ask("unknown").await, "{path}");
                     }
                 }
+                Expected::Repairs => texts.extend(teams.try_repairs(&method, &path, token).await),
                 Expected::Open => {
                     let (status, text) = teams.send("GET", &path, token, "").await;
                     assert!(!matches!(status, 401 | 403), "{path}: {text}");
@@ -238,6 +248,7 @@ async fn no_route_shows_or_changes_anything_outside_the_prefixes() {
         }
     }
     assert_eq!(teams.writes_of_theirs().await, before);
+    teams.check_console().await;
 }
 
 /// etcd refuses a list that reaches beyond a user's keys (etcd-io/etcd#8157, #10723), and Consul hides the folders above them
@@ -324,8 +335,8 @@ async fn a_token_learns_its_own_rights() {
     let teams = Teams::start().await;
     let prefixes = ["shared/", "teams/web/"];
     let expected = json!({
-        "tenant": "acme", "author": "ann", "scopes": ["projections:read", "projections:write"],
-        "read_prefixes": prefixes, "write_prefixes": prefixes,
+        "tenant": "acme", "author": "ann", "scopes": ["projections:read", "projections:write", "projections:repair"],
+        "read_prefixes": prefixes, "write_prefixes": prefixes, "repair_prefixes": prefixes,
     });
     let mut rights = teams.json("/whoami", &teams.limited[1]).await;
     let time = rights.as_object_mut().unwrap().remove("time").unwrap();

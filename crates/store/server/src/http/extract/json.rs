@@ -111,6 +111,14 @@ mod tests {
     }
 
     #[test]
+    fn a_post_without_produced_refs_is_the_same_as_one_with_an_empty_list() {
+        let parse =
+            |refs| submission(format!(r#"{{"artifact_id":"a","transition_id":"t",{refs}"status":"s"}}"#).as_bytes());
+        assert_eq!(parse("").unwrap().transition, parse(r#""produced_refs":[],"#).unwrap().transition);
+        assert_eq!(refusal(r#"{"artifact_id":"a","transition_id":"t"}"#), (Kind::InvalidField, "status".to_owned()));
+    }
+
+    #[test]
     fn malformed_json_is_refused_as_not_json() {
         for text in ["", " ", "{", "nonsense", "{\"a\":}", "\u{feff}{}", &format!("{GOOD} x"), r#"{"unknown": "#] {
             assert_eq!(refusal(text).0, Kind::NotJson, "{text}");

@@ -9,14 +9,14 @@ use plimsoll_domain::prefixes::{PrefixLimits, Prefixes};
 use serde_json::Value as Json;
 use toml::Value as Toml;
 
-use super::claims::{Claims, claim_at, text_of};
+use super::claims::{Claims, claim_at, claim_named, missing, text_of};
 use super::prefix_template::PrefixTemplate;
 use super::refusal::{Refusal, quoted};
 use super::shared::SharedIssuer;
 use crate::http::limited_writer::LimitedWriter;
 use crate::http::prefix_access::PrefixLists;
 use crate::http::remote_server::Url;
-use crate::http::scopes::{Grant, Need, Scopes, UnusedRule};
+use crate::http::scopes::{Grant, Need, SCOPE_NAMES, Scopes, UnusedRule};
 use crate::settings::BrokenRule;
 use crate::settings::fields::{self, Fields};
 use crate::settings::rules::path;
@@ -92,16 +92,17 @@ impl IssuerOptions {
         let actor = match &first.author {
             Author::Name(name) => name.clone(),
             Author::Claim(claim) => {
-                claims.get(claim).and_then(actor).ok_or_else(|| Refusal::NoAuthor(claim.clone()))?
+                claim_named(claims, claim).and_then(actor).ok_or_else(|| Refusal::NoAuthor(claim.clone()))?
             }
         };
         let mut later = matching.filter(|rule| rule.tenant == first.tenant);
         let mut grant = first.grant(claims, &actor);
-        let mut unused_rule = grant.is_none().then_some(UnusedRule::WithoutPrefix);
+        let without_prefix = |rule: &Rule| UnusedRule::WithoutPrefix(rule.why_no_prefix(claims).into());
+        let mut unused_rule = grant.is_none().then(|| without_prefix(first));
         if self.combines_rules {
             for rule in later {
                 match (&mut grant, rule.grant(claims, &actor)) {
-                    (_, None) => unused_rule = Some(UnusedRule::WithoutPrefix),
+                    (_, None) => unused_rule = Some(without_prefix(rule)),
                     (Some(grant), Some(added)) => grant.add(&added),
                     (None, added) => grant = added,
                 }
@@ -109,8 +110,9 @@ impl IssuerOptions {
         } else if later.next().is_some() {
             unused_rule = Some(UnusedRule::NotTheFirst);
         }
-        let grant = grant.map(|grant| Grant { unused_rule, ..grant });
-        grant.ok_or_else(|| Refusal::NoPrefix { claims: first.claims_of_prefixes() })
+        let mut grant = grant.ok_or_else(|| Refusal::NoPrefix { reason: first.why_no_prefix(claims) })?;
+        grant.unused_rule = unused_rule;
+        Ok(grant)
     }
 
     /// The limited tokens of this issuer that may have written as an author. A claim can give any name.
@@ -141,7 +143,7 @@ impl IssuerOptions {
             Some(claim) => {
                 format!("{} is {}", path.join("."), quoted(&text_of(claim).unwrap_or_else(|| claim.to_string())))
             }
-            None => format!("{} is missing", path.join(".")),
+            None => missing(claims, &path.join(".")),
         });
         described.collect::<Vec<_>>().join(", ")
     }
@@ -172,18 +174,17 @@ impl Rule {
         Some(Grant::new(self.tenant.clone(), actor.clone(), self.scopes, PrefixLimits::new(both, write)))
     }
 
-    /// Whether it gives the name of an API token to writers with other rights.
-    pub(crate) fn clashes_with(&self, token: &Grant) -> bool {
-        let Author::Name(name) = &self.author else { return false };
-        // Prefixes with a claim differ from those of any API token.
+    /// What it grants, if it gives all its tokens one name. Prefixes with a claim are left out, because each token has its own.
+    pub(crate) fn named_grant(&self) -> Option<Grant> {
+        let Author::Name(name) = &self.author else { return None };
         let by_claims =
             Grant::new(self.tenant.clone(), name.clone(), self.scopes, PrefixLimits::new(Some(Prefixes::of([])), None));
-        self.grant(&Claims::new(), name).unwrap_or(by_claims).clashes_with(token)
+        Some(self.grant(&Claims::new(), name).unwrap_or(by_claims))
     }
 
     /// Adds where it lets a token write. One person may be in several teams, but teams that share a fixed name are different writers.
     fn add_to(&self, writer: &mut LimitedWriter, author: &Author) {
-        if !self.scopes.allow(Need::POST_TRANSITIONS) {
+        if !self.scopes.allow(Need::CHANGE_PROJECTIONS) {
             return;
         }
         let Some(templates) = self.prefixes.write.as_ref().or(self.prefixes.both.as_ref()) else {
@@ -200,8 +201,9 @@ impl Rule {
         self.prefixes.both.iter().chain(&self.prefixes.write).flatten()
     }
 
-    fn claims_of_prefixes(&self) -> String {
-        Vec::from_iter(BTreeSet::from_iter(self.templates().filter_map(PrefixTemplate::claim))).join(", ")
+    fn why_no_prefix(&self, claims: &Claims) -> String {
+        let reasons = BTreeSet::from_iter(self.templates().filter_map(|template| template.why_none(claims)));
+        Vec::from_iter(reasons).join(", and ")
     }
 }
 
@@ -326,8 +328,7 @@ fn rule(table: &Toml, shared_issuer: Option<&SharedIssuer>) -> Result<Rule, Brok
     }
     let scopes = fields.value("scopes", |list| {
         let names = fields::texts(list, 1.., |name| Some(name.to_owned()));
-        let rule = "must be a list of read, write, admin, backup, metrics, projections:read and projections:write";
-        names.and_then(|names| names.join("+").parse().ok()).ok_or(rule)
+        names.and_then(|names| names.join("+").parse().ok()).ok_or_else(|| format!("must be a list of {SCOPE_NAMES}"))
     })?;
     let author = match (fields.text("author", Actor::parse)?, fields.text("author_claim", short_text)?) {
         (Some(_), Some(_)) => return Err("author, author_claim: set only one of them".into()),

@@ -19,13 +19,12 @@ use super::artifact_path::ArtifactPath;
 use super::past::authorize_removed;
 use super::replication::{Replication, Written};
 use super::writes::author_named;
-use crate::http::access::Scope;
 use crate::http::app::App;
 use crate::http::documented_problems::OfListing;
 use crate::http::error::ApiError;
 use crate::http::extract::{NoQuery, ProjectionReader, Query, expectation, explain_if_match, path, time, wanted_ack};
 use crate::http::page::{self, List, Paging};
-use crate::http::prefix_access::Reader;
+use crate::http::prefix_access::{Reader, Repairer};
 use crate::http::response::cacheable_json;
 use crate::parameters;
 use crate::problems;
@@ -43,7 +42,7 @@ problems! {
 /// another deletion: send `If-Match` if a retry must not delete newer transitions.
 ///
 /// An artifact that is already deleted gets 404. That response too waits for the copies of the deletion. An artifact that only looks deleted,
-/// because its statuses are undone, can be deleted.
+/// because its statuses are undone, can be deleted. It needs the scope `write` or `projections:repair`.
 #[utoipa::path(
     delete,
     path = "/projections/{artifact_id}",
@@ -92,8 +91,10 @@ struct Intent {
 }
 
 fn read(plane: &ProjectionPlane, head: &Parts) -> Result<Intent, ApiError> {
-    let (tenant, author) = plane.authorize_write(&head.headers, Scope::Write)?;
+    let repairer = plane.authorize_repair(&head.headers)?;
     let ArtifactPath { artifact_id: artifact } = path(head)?;
+    repairer.check(&artifact)?;
+    let Repairer { tenant, author, .. } = repairer;
     NoQuery::of(&head.uri)?;
     Ok(Intent { tenant, author, artifact, expectation: expectation(&head.headers)?, ack: wanted_ack(&head.headers)? })
 }

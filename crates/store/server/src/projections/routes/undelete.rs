@@ -13,9 +13,9 @@ use super::artifact_path::ArtifactPath;
 use super::replication::{Replication, Written};
 use super::retirement::retirement;
 use super::writes::author_named;
-use crate::http::access::Scope;
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::{NoQuery, from_json, path, read_whole, wanted_ack};
+use crate::http::prefix_access::Repairer;
 use crate::http::response::json;
 use crate::problems;
 use crate::projections::plane::ProjectionPlane;
@@ -27,7 +27,7 @@ problems! {
 /// Bring back a deleted artifact
 ///
 /// Undoes the deletions since its last status, so it has its values, refs, age and history again. An artifact that has a status stays as it
-/// is, so a retry is safe. It needs the scope `write`, and the right to read projections.
+/// is, so a retry is safe. It needs the scope `write` or `projections:repair`.
 #[utoipa::path(
     post,
     path = "/projections/{artifact_id}/undelete",
@@ -49,9 +49,11 @@ pub(super) async fn undelete_projection(
     request: Request,
 ) -> Result<Response, ApiError> {
     let (head, body) = request.into_parts();
-    let (tenant, author) = plane.authorize_write(&head.headers, Scope::Write)?;
+    let repairer = plane.authorize_repair(&head.headers)?;
     let ArtifactPath { artifact_id: artifact } = path(&head)?;
-    plane.app.access.authorize_projections(&head.headers)?.check(&artifact)?;
+    repairer.check(&artifact)?;
+    let may_read = repairer.can_read(&artifact);
+    let Repairer { tenant, author, .. } = repairer;
     NoQuery::of(&head.uri)?;
     let ack = wanted_ack(&head.headers)?;
     let text = read_whole(plane.app.requests.body_memory.of_tenant(&tenant), &head.headers, body).await?;
@@ -66,6 +68,7 @@ pub(super) async fn undelete_projection(
     let request = Undelete { artifact: artifact.clone(), author: author.clone(), since, deleted_by, is_dry_run };
     let undeleted = projections.undelete(&tenant, request).await?;
     let body = body_of(&undeleted)?;
+    let body = if may_read { body } else { v1::Undeleted { status: None, refs: None, retirement: None, ..body } };
     let copies = match (replication, undeleted) {
         (None, _) => None,
         (Some(replication), Undeleted::Restored { stored: Some((accepted, key)), .. }) => {

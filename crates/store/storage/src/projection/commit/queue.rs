@@ -27,9 +27,6 @@ pub(super) const GROUP_TIME_MAX: Duration = Duration::from_millis(50);
 /// Each multiple of this size counts as one more write.
 const POST_BYTES_USUAL: usize = 4 << 10;
 
-/// A deletion counts as this many writes, because it may take away as many refs as an artifact can have.
-const DELETION_WRITES: usize = 64;
-
 /// Hands out room in the queue.
 pub(crate) struct Admission {
     of_all: Arc<Semaphore>,
@@ -156,5 +153,5 @@ impl Budget {
 
 /// How many writes a fact counts as. One without a transition is a deletion.
 pub(super) fn weight_of(transition: Option<&Transition>) -> usize {
-    transition.map_or(DELETION_WRITES, |transition| 1 + bytes_of(transition) / POST_BYTES_USUAL)
+    1 + transition.map_or(0, |transition| bytes_of(transition) / POST_BYTES_USUAL)
 }

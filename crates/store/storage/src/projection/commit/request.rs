@@ -33,6 +33,8 @@ pub struct Accepted {
     pub token: Token,
     /// Whether it is a repeat of a transition that is undone.
     pub is_undone: bool,
+    /// Whether it is a repeat of a transition that a purge has reduced to a remainder.
+    pub is_purged: bool,
     pub id_scope: IdScope,
     /// The stamp, if it is a deletion with a key of its own.
     pub deletion: Option<Timestamp>,
@@ -50,6 +52,7 @@ impl Accepted {
             superseded,
             token,
             is_undone: fact.is_undone(),
+            is_purged: fact.is_remainder,
             id_scope: fact.id_scope,
             deletion: matches!(fact.body, Body::Deletion(_)).then_some(fact.first),
         }
@@ -137,7 +140,7 @@ pub(crate) enum Owner {
 
 pub(crate) enum Work {
     Submit(TenantId, Author, Vec<Submission>, Option<Series>),
-    Retire(TenantId, ArtifactId, Expectation, Author),
+    Retire(TenantId, Author, Vec<(ArtifactId, Expectation)>),
     /// Stored facts to undo, redo or erase.
     Repair(TenantId, RepairOrder, Vec<Target>),
     /// Facts of a peer.
@@ -169,7 +172,7 @@ impl Work {
     pub(crate) fn writes(&self) -> usize {
         match self {
             Self::Submit(_, _, posts, _) => posts.len(),
-            Self::Retire(..) => 1,
+            Self::Retire(_, _, artifacts) => artifacts.len(),
             Self::Repair(_, _, targets) => targets.len(),
             Self::Receive(delivery) => delivery.facts.len(),
             Self::Absorb(facts) => facts.len(),
@@ -212,7 +215,8 @@ impl Work {
     pub(crate) fn bytes(&self) -> usize {
         match self {
             Self::Submit(_, _, posts, _) => posts.iter().map(|post| bytes_of(&post.transition)).sum(),
-            Self::Retire(..) | Self::NeedCompaction | Self::Upgrade => REQUEST_BYTES,
+            Self::NeedCompaction | Self::Upgrade => REQUEST_BYTES,
+            Self::Retire(_, _, artifacts) => REQUEST_BYTES * artifacts.len(),
             Self::Repair(_, _, targets) => REQUEST_BYTES * targets.len(),
             Self::Receive(_) | Self::Absorb(_) => {
                 let facts = self.facts().map(|stored| stored.fact.transition());
@@ -310,10 +314,6 @@ impl Target {
     pub(crate) fn of(fact: &Fact) -> Self {
         let transition = fact.transition().map(|transition| transition.id.clone());
         Self { artifact: fact.artifact().clone(), transition, first: fact.first }
-    }
-
-    pub(super) const fn is_deletion(&self) -> bool {
-        self.transition.is_none()
     }
 }
 

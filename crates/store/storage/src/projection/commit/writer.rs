@@ -405,7 +405,7 @@ impl Writer {
                     && let Some(target) = undecided.next()
                 {
                     outcomes.push(self.repair(tenant, order, &target));
-                    budget.spend(if target.is_deletion() { weight_of(None) } else { 1 });
+                    budget.spend(1);
                 }
                 *targets = undecided.collect();
             }

@@ -12,23 +12,24 @@ use crate::typed_fields;
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct NewToken {
-    /// The author of the changes that are made with it: 1 to 64 bytes. Tokens that write may share a name only if they have the same rights.
+    /// The author of the changes that are made with it: 1 to 64 bytes. A token that writes needs a new name, unless `rotate` is set.
     #[schema(example = "smugglr")]
     pub name: String,
     /// The tenant whose data it opens.
     #[schema(example = "acme")]
     pub tenant: String,
-    /// At least one of `read`, `write`, `admin`, `backup`, `metrics`, `projections:read`, `projections:write` and `tokens`.
+    /// At least one of `read`, `write`, `admin`, `backup`, `metrics`, `projections:read`, `projections:write`, `projections:repair` and
+    /// `tokens`.
     #[schema(example = json!(["projections:write"]))]
     pub scopes: Vec<String>,
     /// Its lifetime in seconds, from 1 second to 100 years. Without it, the token does not expire.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires_in_s: Option<u64>,
-    /// Limits reading and writing to the artifacts whose ids begin with one of these 1 to 64 texts. Only the scopes `projections:read` and
-    /// `projections:write` can be limited.
+    /// Limits reading and writing to the artifacts whose ids begin with one of these 1 to 64 texts. Only the scopes `projections:read`,
+    /// `projections:write` and `projections:repair` can be limited.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub prefixes: Option<Vec<String>>,
-    /// Limits only writing. Each must begin with one of `prefixes`, if the token has those.
+    /// Limits only writing and repairing. Each must begin with one of `prefixes`, if the token has those.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub write_prefixes: Option<Vec<String>>,
     /// Accepts prefixes that look like mistakes: those that contain `*` or `,`, and those that do not end with a separator such as `/`.
@@ -38,6 +39,9 @@ pub struct NewToken {
     /// Accepts a new tenant whose name looks like a typing error for that of an existing one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub new_tenant: bool,
+    /// Gives a new secret to the writer that has this name already. The earlier tokens stay valid until you revoke them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub rotate: bool,
 }
 
 impl NewToken {
@@ -53,6 +57,7 @@ impl NewToken {
             write_prefixes: None,
             literal_prefixes: false,
             new_tenant: false,
+            rotate: false,
         }
     }
 }
@@ -72,7 +77,7 @@ pub struct ApiToken {
     /// If present, it can read only the artifacts whose ids begin with one of these.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub read_prefixes: Option<Vec<String>>,
-    /// The same for writing.
+    /// The same for writing and repairing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub write_prefixes: Option<Vec<String>>,
     /// `managed` if the cluster stores it, `settings` if it is in the settings of this node, or `local` if the Debian package has
@@ -107,6 +112,9 @@ pub struct Rights {
     pub read_prefixes: Vec<String>,
     /// The same for posting transitions.
     pub write_prefixes: Vec<String>,
+    /// The same for deleting and undeleting artifacts, and for undoing and redoing writes. Releases before 0.2.0 leave it out.
+    #[serde(default)]
+    pub repair_prefixes: Vec<String>,
     /// The time by the node's clock. A page whose token can only write dates its edits by it.
     #[schema(format = DateTime)]
     pub time: String,

@@ -42,7 +42,9 @@ pub struct NewTransition {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty", deserialize_with = "read_posted")]
     #[schema(value_type = BTreeMap<String, AttributeChange>)]
     pub attributes: Attributes,
-    /// The pull requests and issues that this transition opens or resolves: at most 256.
+    /// The pull requests and issues that this transition opens or resolves: at most 256. Leaving it out is the same as sending `[]`.
+    // An empty list is still written, because a member of 0.1.9 requires it.
+    #[serde(default)]
     #[schema(max_items = 256)]
     pub produced_refs: Vec<ProducedRef>,
     /// Refs of the artifact that no longer count for `where`, such as a reverted pull request. They stay in its `produced_refs`.
@@ -305,6 +307,45 @@ pub struct Retirement {
     pub purged: bool,
 }
 
+/// A request to delete several artifacts, each only if it has not changed.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct DeleteRequest {
+    /// The artifacts: at most 1,000.
+    #[schema(max_items = 1000)]
+    pub artifacts: Vec<ArtifactVersion>,
+    /// With `true`, the node deletes them even if it is not current. A deletion may then hide a newer status from another region.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub allow_stale: bool,
+}
+
+/// An artifact, and the version that a read has shown.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ArtifactVersion {
+    /// The id of the artifact.
+    #[schema(min_length = 1, max_length = 256, example = "spec-login-flow")]
+    pub artifact_id: String,
+    /// Its version.
+    #[schema(min_length = 69, max_length = 69)]
+    pub committed_version: String,
+}
+
+/// The result of a request to delete several artifacts. Each id of the request is in one of the lists.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Deletions {
+    /// The artifacts that are deleted. It includes those that the same author had deleted already, so a retry gives the same result.
+    pub deleted: Vec<String>,
+    /// The artifacts that have another version at this node, and were not deleted.
+    pub changed: Vec<String>,
+    /// The artifacts that this node does not have, or that another author has deleted.
+    pub not_projected: Vec<String>,
+    /// The time of the latest of these deletions; `null` if `deleted` is empty.
+    #[schema(required = true, format = DateTime)]
+    pub latest_retired_at: Option<String>,
+}
+
 /// A request to bring back a deleted artifact. With `since` or `author`, nothing changes unless all deletions that hide it match them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
@@ -323,7 +364,7 @@ pub struct UndeleteRequest {
     pub dry_run: bool,
 }
 
-/// The result of a request to bring back an artifact.
+/// The result of a request to bring back an artifact. A token that cannot read the artifact gets only the `outcome`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Undeleted {
     /// `restored`: it is back, or would be in a dry run. `not_retired`: it has a status already. `undone`: all its statuses are undone.

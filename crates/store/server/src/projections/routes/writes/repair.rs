@@ -1,4 +1,4 @@
-//! `POST /writes/undo`, `/writes/redo` and `/writes/erase`. Each request takes one bounded step, and the node keeps nothing between steps.
+//! `POST /writes/undo`, `/writes/redo` and `/writes/erase`. Each request takes one bounded step, and `after` has all that the next one needs.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -7,7 +7,6 @@ use axum::extract::{Request, State};
 use axum::response::{IntoResponse as _, Response};
 use plimsoll_cluster::projection::acknowledging::Ack;
 use plimsoll_cluster::projection::catching_up::CaughtUp;
-use plimsoll_domain::id::{Author, TenantId};
 use plimsoll_domain::projection::{Erasure, Field, Repair, Selection, SoughtText};
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_storage::projection::{Position, RepairJob, RepairMode, RepairOrder, RepairStep as StoredStep};
@@ -17,10 +16,11 @@ use serde::de::DeserializeOwned;
 use super::author_check::{AuthorCheck, Checked};
 use super::place::{position_of, sequence_at};
 use super::{repair_report, selection};
-use crate::http::access::{Caller, Scope};
+use crate::http::access::Caller;
 use crate::http::error::{ApiError, invalid};
 use crate::http::extract::{NoQuery, from_json, read_whole, wanted_ack};
 use crate::http::page::{self, List};
+use crate::http::prefix_access::Repairer;
 use crate::http::response::json;
 use crate::problems;
 use crate::projections::plane::ProjectionPlane;
@@ -43,7 +43,8 @@ problems! {
 /// Undo writes
 ///
 /// Takes the selected transitions and deletions out of the merge. Each artifact gets the state that its remaining writes give. The writes stay
-/// stored, and a retry of one stays undone. It needs the scope `write`.
+/// stored, and a retry of one stays undone. It needs the scope `write` or `projections:repair`. With a limited token, it selects only
+/// writes within the prefixes for writing.
 ///
 /// A request takes one step of up to 1,000 writes. Repeat it at the same node with `after` until `next` is `null`. The first step fetches the
 /// writes of all other members, for up to ten seconds. It is safe to stop anywhere, and to start again at any node.
@@ -66,13 +67,13 @@ pub(super) async fn undo_writes(
     State(plane): State<Arc<ProjectionPlane>>,
     request: Request,
 ) -> Result<Response, ApiError> {
-    let (sender, body) = read(&plane, request, Scope::Write).await?;
+    let (sender, body) = read(&plane, plane.authorize_repair(request.headers())?, request).await?;
     take_step(&plane, sender, Intent::of_undo(Repair::Undo, body)?).await
 }
 
 /// Redo writes
 ///
-/// Brings back the selected writes that are undone. The latest of undo and redo wins. It takes steps as an undo does, and needs the scope `write`.
+/// Brings back the selected writes that are undone. The latest of undo and redo wins. It takes steps as an undo does, and needs the same scopes.
 #[utoipa::path(
     post,
     path = "/writes/redo",
@@ -92,7 +93,7 @@ pub(super) async fn redo_writes(
     State(plane): State<Arc<ProjectionPlane>>,
     request: Request,
 ) -> Result<Response, ApiError> {
-    let (sender, body) = read(&plane, request, Scope::Write).await?;
+    let (sender, body) = read(&plane, plane.authorize_repair(request.headers())?, request).await?;
     take_step(&plane, sender, Intent::of_undo(Repair::Redo, body)?).await
 }
 
@@ -120,36 +121,32 @@ pub(super) async fn erase_writes(
     State(plane): State<Arc<ProjectionPlane>>,
     request: Request,
 ) -> Result<Response, ApiError> {
-    let (sender, body) = read(&plane, request, Scope::Admin).await?;
+    let (sender, body) = read(&plane, plane.authorize_erasure(request.headers())?, request).await?;
     take_step(&plane, sender, Intent::of_erasure(body)?).await
 }
 
 struct Sender {
-    tenant: TenantId,
-    author: Author,
-    /// Examples show the values of artifacts, so a token that can only write gets none.
-    may_read: bool,
+    repairer: Repairer,
     ack: Option<Ack>,
 }
 
 async fn read<Body: DeserializeOwned>(
     plane: &ProjectionPlane,
+    repairer: Repairer,
     request: Request,
-    scope: Scope,
 ) -> Result<(Sender, Body), ApiError> {
     let (head, body) = request.into_parts();
-    let (tenant, author) = plane.authorize_write(&head.headers, scope)?;
     NoQuery::of(&head.uri)?;
     let ack = wanted_ack(&head.headers)?;
-    let text = read_whole(plane.app.requests.body_memory.of_tenant(&tenant), &head.headers, body).await?;
-    let may_read = plane.app.access.authorize_projections(&head.headers).is_ok_and(|reader| reader.readable.is_all());
-    Ok((Sender { tenant, author, may_read, ack }, from_json(&text)?))
+    let text = read_whole(plane.app.requests.body_memory.of_tenant(&repairer.tenant), &head.headers, body).await?;
+    Ok((Sender { repairer, ack }, from_json(&text)?))
 }
 
 /// A valid request.
 struct Intent {
     repair: Repair,
     selection: Selection,
+    is_author_shared: bool,
     is_dry_run: bool,
     after: Option<String>,
 }
@@ -160,7 +157,8 @@ impl Intent {
         if selection.is_everything() {
             return Err(invalid("selection", EMPTY_SELECTION));
         }
-        Ok(Self { repair, selection, is_dry_run: body.dry_run, after: body.after })
+        let is_author_shared = body.selection.shared_author;
+        Ok(Self { repair, selection, is_author_shared, is_dry_run: body.dry_run, after: body.after })
     }
 
     fn of_erasure(body: EraseRequest) -> Result<Self, ApiError> {
@@ -182,7 +180,8 @@ impl Intent {
         }
         let sought = |text| SoughtText::new(text).ok_or_else(|| invalid("containing", "must have a visible character"));
         let repair = Repair::Erase(Erasure { fields, containing: body.containing.as_deref().map(sought).transpose()? });
-        Ok(Self { repair, selection, is_dry_run: body.dry_run, after: body.after })
+        let is_author_shared = body.selection.shared_author;
+        Ok(Self { repair, selection, is_author_shared, is_dry_run: body.dry_run, after: body.after })
     }
 }
 
@@ -219,8 +218,11 @@ impl Progress {
 }
 
 async fn take_step(plane: &Arc<ProjectionPlane>, sender: Sender, intent: Intent) -> Result<Response, ApiError> {
-    let Sender { tenant, author, may_read, ack } = sender;
-    let Intent { repair, selection, is_dry_run, after } = intent;
+    let Sender { repairer, ack } = sender;
+    let Intent { repair, selection, is_author_shared, is_dry_run, after } = intent;
+    // Examples show the values of artifacts, so a token that cannot read them gets none.
+    let (selection, may_read) = (repairer.confine(selection)?, repairer.can_read_all());
+    let Repairer { tenant, author, .. } = repairer;
     let projections = &plane.app.projections;
     let _permit = plane.app.requests.limits.batches.acquire_as(&Caller::with_token(&tenant))?;
     let (mut progress, caught_up) = match after {
@@ -231,8 +233,12 @@ async fn take_step(plane: &Arc<ProjectionPlane>, sender: Sender, intent: Intent)
         }
     };
     let Progress { position, started_at, is_current, has_examples, .. } = progress;
-    let checked =
-        progress.author_check.advance(&plane.app, &tenant, &selection, sequence_at(projections, position)?).await?;
+    let sequence = sequence_at(projections, position)?;
+    let checked = if is_author_shared {
+        Checked::Passed(sequence)
+    } else {
+        progress.author_check.advance(&plane.app, &tenant, &selection, sequence).await?
+    };
     let mode = match (is_dry_run, may_read && !has_examples) {
         (false, _) => RepairMode::Apply,
         (true, false) => RepairMode::Count,
@@ -265,6 +271,7 @@ async fn take_step(plane: &Arc<ProjectionPlane>, sender: Sender, intent: Intent)
     let body = json(&RepairStep {
         changed: step.changed,
         unchanged: step.unchanged,
+        none_selected: !step.has_selected,
         examples: step.examples.into_iter().map(repair_report::example).collect(),
         remainders: step.remainders.into_iter().map(repair_report::remainder).collect(),
         left_without_status: step.left_without_status.into_iter().map(String::from).collect(),
