@@ -129,6 +129,7 @@ mod tests {
             updated_at: String::new(),
             superseded: false,
             undone: false,
+            purged: false,
         }
     }
 

@@ -45,9 +45,11 @@ pub struct Repair {
     pub changed: u64,
     /// How many selected writes were already as requested. That includes those of a step whose response or node was lost.
     pub unchanged: u64,
+    /// Whether no stored write matches the selection, not even one that is already as requested.
+    pub none_selected: bool,
     /// In a dry run, the effect on up to five artifacts.
     pub examples: Vec<RepairExample>,
-    /// What an undo cannot take back, or where the text of an erasure stays: the first 100,000.
+    /// What an undo cannot take back, a redo cannot bring back, or an erasure cannot remove: the first 100,000.
     pub remainders: Vec<Remainder>,
     /// How many more remainders there are.
     pub remainders_omitted: u64,
@@ -69,12 +71,20 @@ impl Repair {
     fn begun_by(step: &RepairStep) -> Self {
         let (started_at, regions_missing) = (step.started_at.clone(), step.regions_missing.clone());
         let members_reached = step.members_reached.clone();
-        Self { started_at, current: step.current, regions_missing, members_reached, ..Self::default() }
+        Self {
+            none_selected: true,
+            started_at,
+            current: step.current,
+            regions_missing,
+            members_reached,
+            ..Self::default()
+        }
     }
 
     fn add(&mut self, step: RepairStep) {
         self.changed += step.changed;
         self.unchanged += step.unchanged;
+        self.none_selected &= step.none_selected;
         self.left_without_status.extend(step.left_without_status);
         for example in step.examples {
             let is_new = self.examples.iter().all(|known| known.artifact_id != example.artifact_id);
@@ -174,13 +184,15 @@ impl Client {
         let mut route = None;
         let mut step = self.repair_step(&mut route, &request.step(None)).await?;
         let mut sum = Repair::begun_by(&step);
-        let mut places = BTreeSet::new();
+        let mut named = BTreeSet::new();
         loop {
             let after = step.next.take();
-            if matches!(request, RepairRequest::Erase(_)) {
-                // Each step names the places of its own writes.
-                step.remainders.retain(|left| places.insert((left.artifact_id.clone(), left.detail.clone())));
-            }
+            step.remainders.retain(|left| {
+                // Each step names a place with the text of an erasure by the first of its own writes that has it.
+                let is_place = matches!(request, RepairRequest::Erase(_)) && left.reason() != RemainderReason::Copied;
+                let which = if is_place { Some(left.detail.clone()) } else { left.transition_id.clone() };
+                named.insert((left.artifact_id.clone(), left.reason.clone(), which))
+            });
             sum.add(step);
             on_step(&sum);
             if after.is_none() {

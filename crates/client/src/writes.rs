@@ -197,7 +197,6 @@ fn with_selection(path: &str, selection: &WriteSelection) -> String {
         ("artifact_id", artifact_id.as_deref()),
         ("transition_id", transition_id.as_deref()),
         ("deletions", deletions.then_some("true")),
-        ("copies", selection.copies.then_some("true")),
     ] {
         if let Some(value) = value {
             push_query(&mut path, name, value);

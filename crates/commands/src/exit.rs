@@ -1,4 +1,4 @@
-//! Exit codes: the same as smugglr's, so that a script treats both alike.
+//! Exit codes: up to 5 the same as smugglr's, so that a script treats both alike.
 
 use std::process::ExitCode;
 
@@ -21,6 +21,8 @@ pub(crate) enum Exit {
     Conflict = 4,
     /// It was not found, or it was refused.
     Refused = 5,
+    /// A repair has done what it can, and has named what it has left.
+    Incomplete = 6,
 }
 
 /// The table, as `--help` shows it.
@@ -31,7 +33,8 @@ Exit codes:
   2  usage, configuration or API token
   3  temporary failure: the same command may succeed later
   4  conflict with data on the node, or a red commit
-  5  not found, or rejected";
+  5  not found, or rejected
+  6  a repair has left something, which it has listed";
 
 impl From<Exit> for ExitCode {
     fn from(exit: Exit) -> Self {
@@ -136,7 +139,9 @@ mod tests {
 
     #[test]
     fn the_table_lists_every_code() {
-        for exit in [Exit::Done, Exit::Other, Exit::Config, Exit::Transient, Exit::Conflict, Exit::Refused] {
+        for exit in
+            [Exit::Done, Exit::Other, Exit::Config, Exit::Transient, Exit::Conflict, Exit::Refused, Exit::Incomplete]
+        {
             assert!(TABLE.contains(&format!("\n  {}  ", exit as u8)));
         }
     }

@@ -127,9 +127,8 @@ impl Failure {
             Self::Request { error, .. } => Exit::of_error(error),
             Self::Config { .. } => Exit::Config,
             Self::Input(problem) => Exit::of_problem(problem),
-            Self::Missing { .. } | Self::Refused { .. } | Self::Incomplete { .. } | Self::Ambiguous { .. } => {
-                Exit::Refused
-            }
+            Self::Missing { .. } | Self::Refused { .. } | Self::Ambiguous { .. } => Exit::Refused,
+            Self::Incomplete { .. } => Exit::Incomplete,
             Self::Lines(exit) => *exit,
             Self::Red { .. } | Self::Withdrawn { .. } | Self::Undoes { .. } | Self::Doubted { .. } => Exit::Conflict,
             Self::Passing { .. }

@@ -128,7 +128,8 @@ fn a_command_does_not_mix_the_answers_of_nodes_that_differ() {
 
     let version = run(&nodes.url(3), &["artifacts", "cursor", "spec"]).json()["committed_version"].clone();
     succeeds(run(&from_the_third().url, &["artifacts", "delete", "spec", "--if-match", version.as_str().unwrap()]));
-    assert_eq!(run(&from_the_third().url, &["artifacts", "undelete", "spec"]).json()["outcome"], "restored");
+    let restored = run(&from_the_third().url, &["artifacts", "undelete", "spec"]);
+    assert_eq!((restored.code, &restored.lines()[0]["outcome"]), (3, &"restored".into()), "the node is cut off");
 
     nodes.heal();
     nodes.converged();

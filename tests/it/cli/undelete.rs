@@ -148,7 +148,7 @@ fn an_unknown_artifact_does_not_stop_the_others_and_wrong_arguments_change_nothi
         assert_eq!(undelete(&node.url, arguments).code, 2, "{arguments:?}");
     }
     let both = undelete(&node.url, &["nothing", "spec"]);
-    assert_eq!(outcomes(&both), (5, "nothing unknown, spec restored".to_owned()));
+    assert_eq!(outcomes(&both), (6, "nothing unknown, spec restored".to_owned()));
 }
 
 #[test]

@@ -52,7 +52,7 @@ fn a_token_is_rotated_under_its_name() {
     let mut tokyo = single();
     tokyo.start();
     let older = tokyo.run("--output json tokens create ci --tenant acme --scope read").json();
-    let newer = tokyo.create_token("ci");
+    let newer = tokyo.create_token("ci --rotate");
     let answers = || [older["secret"].as_str().unwrap(), &newer].map(|secret| tokyo.answer_to(secret));
     let id = older["token"]["id"].as_str().unwrap();
     assert_line(&tokyo.fails("tokens revoke ci"), &["several", id]);

@@ -49,7 +49,7 @@ fn golden_records_hashes_and_version_with_amendments() {
     let head =
         v2::StoredHead { projection: Projection::fold(facts.iter()).0, sequence: 3, ..v2::StoredHead::default() };
     expect_record("head", &head, &v2::encode_head(&head), |bytes| v2::decode_head(bytes).unwrap());
-    let repeats = Repeats { backdated: Some(signature(7)), resolved: None };
+    let repeats = Repeats { backdated: Some(signature(7)), ..Repeats::default() };
     expect_record("repeats", &repeats, &v6::encode_repeats(&repeats), |bytes| v6::decode_repeats(bytes).unwrap());
 
     lines.push(format!("{}\n", head.projection.token(facts[0].artifact()).unwrap()));

@@ -11,7 +11,7 @@ fn posted(id: &str, status: Option<&str>, refs: Vec<RefDraft>, time: u64) -> Fac
     Fact::new(Body::Transition(Transition::parse("spec-search", id, status, refs, title).unwrap()), stamp(time))
 }
 
-fn facts() -> [(&'static str, Fact); 5] {
+fn facts() -> [(&'static str, Fact); 6] {
     let signature = |time| Signature { stamp: stamp(time), author: Author::parse("ops").unwrap() };
     let erasure = Repair::Erase(Erasure { fields: [Field::Title].into(), containing: None });
     let erased = erasure.apply(&posted("t-1", Some("draft"), Vec::new(), 1), signature(5));
@@ -19,11 +19,19 @@ fn facts() -> [(&'static str, Fact); 5] {
     let deletion = Fact { provenance, ..Fact::new(Body::Deletion(erased.artifact().clone()), stamp(2)) };
     let pending = RefDraft { target_repo: "acme/web".into(), idempotency_key: "k".into(), resolution: None };
     let mut repeated = Fact { last: stamp(6), ..posted("t-5", Some("draft"), Vec::new(), 4) };
-    repeated.note_repeats(Repeats { backdated: Some(signature(5)), resolved: Some(signature(6)) });
+    let undone = Repair::Undo.apply(&deletion, signature(7));
+    let mut redone = Repair::Redo.apply(&undone, signature(8));
+    redone.note_repeats(Repeats::replaced_between(&undone, &redone));
+    repeated.note_repeats(Repeats {
+        backdated: Some(signature(5)),
+        resolved: Some(signature(6)),
+        ..Repeats::default()
+    });
     [
         ("repeated", repeated),
         ("remainder", Repair::Undo.apply(&erased, signature(6)).reduced()),
-        ("undone-deletion", Repair::Undo.apply(&deletion, signature(7))),
+        ("undone-deletion", undone),
+        ("redone-deletion", redone),
         ("deletion", deletion),
         ("opens-ref", posted("t-2", None, vec![pending], 3)),
     ]

@@ -119,6 +119,7 @@ fn accepted(transition: NewTransition) -> Accepted {
         updated_at: UPDATED_AT.to_owned(),
         superseded: false,
         undone: false,
+        purged: false,
     }
 }
 

@@ -171,6 +171,7 @@ mod tests {
                     updated_at: String::new(),
                     superseded: false,
                     undone: false,
+                    purged: false,
                 };
                 let line = BatchLine { status: 201, body: BatchBody::Accepted(accepted), copies: Some(1) };
                 answer.push_str(&serde_json::to_string(&line).unwrap());

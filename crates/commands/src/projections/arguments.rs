@@ -89,6 +89,9 @@ pub(crate) struct UndeleteArguments {
     /// With --since, restore only artifacts deleted by the API token with this name.
     #[arg(long, value_name = "NAME", requires = "since")]
     pub(crate) author: Option<String>,
+    /// Accept an --author that is the name of several tokens.
+    #[arg(long, requires = "author")]
+    pub(crate) shared_author: bool,
     /// Show what would be restored, and change nothing.
     #[arg(long)]
     pub(crate) dry_run: bool,

@@ -204,9 +204,9 @@ impl Import<'_> {
 
     fn count(&mut self, line: &Line, answer: BatchLine) -> Result<(), Failure> {
         if let BatchBody::Accepted(accepted) = &answer.body
-            && accepted.undone
+            && (accepted.undone || accepted.purged)
         {
-            self.progress.undone += 1;
+            *(if accepted.purged { &mut self.progress.purged } else { &mut self.progress.undone }) += 1;
             self.report.note_undone(line, accepted, self.printer);
         }
         match answer.body {

@@ -1,7 +1,7 @@
 //! `plimsoll set`: posts a transition without JSON.
 //!
-//! It posts all that its user has said, even if the artifact has those values already. So the last command wins in any region, and a
-//! decision stays when the same decision of another author is undone.
+//! It posts every value that the user has given, even if the artifact already has it. So the latest command wins in every region. And if
+//! two authors have set the same status, it stays when one of them is undone.
 
 mod pull_request;
 
@@ -28,7 +28,7 @@ use crate::options::AckArguments;
 use crate::printer::Printer;
 use crate::printer::table::to_the_second;
 
-/// How long the removal of a pull request waits for its link, which another node may just have accepted.
+/// How long `--remove-pull-request` waits for the link to arrive, in case another node has only just accepted it.
 const LINK_WAIT: Duration = Duration::from_secs(1);
 
 const OTHER_VALUES: [&str; 6] =
@@ -80,7 +80,7 @@ pub(crate) async fn set(client: &Client, arguments: &SetArguments, printer: &mut
         posted = link_with_status(client, transition, stored).await;
     }
     let accepted = posted.map_err(Failure::request(format!("set {id:?}")))?;
-    // Each run has a new id, so only a retry can meet an undo.
+    // Each run has a new id. So this happens only if the client has retried the post, and somebody has undone it in between.
     if accepted.undone {
         post::remark_undone(&accepted, printer)?;
     }
@@ -111,7 +111,8 @@ async fn post(client: &Client, transition: &NewTransition) -> Result<Accepted, E
     Ok(client.post(transition, &PostOptions::default()).await?.body().clone())
 }
 
-/// For a node that is not upgraded yet, which opens a ref only with a status. The link repeats the status just before its transition.
+/// A node that is not upgraded yet refuses a new ref without a status. So this posts the ref with the artifact's present status, dated one
+/// nanosecond before that status was set, so that it cannot replace a newer one.
 async fn link_with_status(
     client: &Client,
     mut transition: NewTransition,
@@ -160,7 +161,7 @@ impl SetArguments {
         post.url = self.link.as_ref().map(ToString::to_string);
         post.attributes = self.attributes();
         post.occurred_at = self.at.map(UnixNanos::to_text);
-        // So it is later than what was read, also at a node whose clock is behind.
+        // The node then stamps the post later than the version that we have read, even if its clock is behind.
         post.committed_version = stored.map(|stored| stored.committed_version.clone());
         if let Some(pull_request) = &self.pull_request {
             post.produced_refs = pull_request.link(stored, self.at.unwrap_or_else(system_time));

@@ -15,8 +15,9 @@ use plimsoll_domain::tokens::{ManagedToken, TokenEntry, TokenId, VALID_TOKENS_MA
 use plimsoll_server::http::app::App;
 use plimsoll_server::http::error::{ApiError, invalid};
 use plimsoll_server::http::extract::{NoQuery, Query, any_text, from_json, read_whole};
-use plimsoll_server::http::managed_token::NewSecret;
+use plimsoll_server::http::managed_token::{self, NewSecret};
 use plimsoll_server::http::mounted::Mounted;
+use plimsoll_server::http::namesakes;
 use plimsoll_server::http::page::{self, List, Paging};
 use plimsoll_server::http::prefix_access::PrefixLists;
 use plimsoll_server::http::response::json;
@@ -89,7 +90,11 @@ async fn create_token(
     let request: NewToken = from_json(&read_whole(room, &head.headers, body).await?)?;
     let random =
         entropy.draw().map_err(|_| ApiError::new(Kind::Internal, "the operating system gives no random numbers"))?;
-    let secret = NewSecret::of(random);
+    let namesakes = TenantId::parse(request.tenant.as_str())
+        .map(|tenant| app.access.namesakes(&tenant, &request.name))
+        .unwrap_or_default();
+    let is_rotation = request.rotate;
+    let secret = NewSecret::of(random, namesakes::newest(&namesakes).filter(|_| is_rotation));
     let now = app.clock.time();
     let is_new_tenant_meant = request.new_tenant;
     let token = parse(request, &secret, manager.name.clone(), now)?;
@@ -99,6 +104,11 @@ async fn create_token(
     if app.access.has_clash_with(&token) {
         let rule = "belongs to another writer of this tenant, which has other scopes or prefixes. An undo by author could not tell \
                     the two apart, so choose another name";
+        return Err(invalid("name", rule));
+    }
+    if !is_rotation && !namesakes.is_empty() && managed_token::is_author(&token) {
+        let rule = "has belonged to a writer of this tenant before, and an undo by author could not tell the two apart. Choose another \
+                    name. To give the same writer a new secret, set rotate to true (--rotate for `plimsoll tokens create`)";
         return Err(invalid("name", rule));
     }
     let entry = TokenEntry::created(secret.id, token);

@@ -23,6 +23,19 @@ hex_id! {
     TokenId, NotHex
 }
 
+impl TokenId {
+    /// The last eight digits of the id. A token that replaces another keeps them, so they tell which tokens belong to one writer.
+    pub const fn writer(self) -> u64 {
+        self.number() & u32::MAX as u64
+    }
+
+    /// This id for a token that replaces another.
+    #[must_use]
+    pub const fn replacing(self, other: Self) -> Self {
+        Self::new(self.number() - self.writer() + other.writer())
+    }
+}
+
 /// A token without its secret. It never changes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ManagedToken {

@@ -22,8 +22,15 @@ pub(super) struct Project {
 
 impl Project {
     pub(super) fn new() -> Self {
-        let (node, _data) = crate::cli::node();
-        let project = Self { node, folder: tempfile::tempdir().expect("there is room"), commits: Cell::new(0), _data };
+        Self::with_arguments(&[])
+    }
+
+    /// Starts its node with these arguments.
+    pub(super) fn with_arguments(arguments: &[&str]) -> Self {
+        let data = tempfile::tempdir().expect("there is room");
+        let node = plimsoll_tests::node::Start::on(data.path()).arguments(arguments).start().expect("it starts");
+        let project =
+            Self { node, folder: tempfile::tempdir().expect("there is room"), commits: Cell::new(0), _data: data };
         fs::create_dir(project.root()).expect("there is room");
         project.git(&["init", "--initial-branch=main"]);
         project

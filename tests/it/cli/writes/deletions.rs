@@ -96,10 +96,27 @@ fn an_undo_during_a_partition_leaves_the_deletions_of_the_other_side() {
     must(ap, "set posted-again withdrawn");
     must(ap, "artifacts delete posted-again undone-before");
     assert_eq!(dev.run(eu, &["artifacts", "undelete", "undone-before"]).code, 3, "it may have missed a deletion");
+    must(eu, "set restored draft");
+    must(eu, "artifacts delete restored");
+    let restored = dev.run(eu, &["artifacts", "undelete", "restored"]);
+    assert_eq!((restored.code, &restored.lines()[0]["outcome"]), (3, &"restored".into()));
+    must(eu, "artifacts delete restored");
     must(eu, &undo);
     assert_eq!(dev.order("heal")["equal"], true);
     must(eu, &undo);
     for url in [eu, ap] {
         assert_eq!(must(url, "list --all").answers, "");
     }
+}
+
+#[test]
+fn a_redo_names_an_artifact_that_was_deleted_after_the_undo() {
+    let store = Store::start(&[]);
+    store.post("ci", "spec", "t-1", status("draft"));
+    assert_eq!(store.run("artifacts undo --author ci --yes").code, 0);
+    assert_eq!(store.run("artifacts delete --if-undone spec").code, 0);
+    let redone = store.in_words("artifacts redo --author ci --yes");
+    assert!(redone.code == 6 && redone.answers.contains("\n  spec: "), "{redone:?}");
+    assert_has(&redone.answers, "plimsoll artifacts undelete");
+    assert_eq!(store.run("artifacts undelete spec").json()["status"], "draft");
 }

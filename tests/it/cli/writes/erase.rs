@@ -83,7 +83,7 @@ fn places_that_keep_the_text_are_named_once_and_fail_the_command() {
     store.post("ann", "in-name", "t-5", json!({"status": "draft", "attributes": {SECRET: "yes"}}));
     for options in ["--dry-run", "--yes", "--yes"] {
         let erased = store.shell(&format!("plimsoll artifacts erase --containing-file - {options}"), SECRET);
-        assert!(erased.code == 5 && !format!("{erased:?}").contains("nter2"), "{options}: {erased:?}");
+        assert!(erased.code == 6 && !format!("{erased:?}").contains("nter2"), "{options}: {erased:?}");
         assert_has(&erased.answers, "  in-name (t-5): an attribute's name has it: delete the artifact");
         assert_eq!(erased.answers.matches("a status has it: delete the artifact").count(), 1, "{erased:?}");
     }

@@ -115,6 +115,25 @@ fn the_log_of_an_author_has_its_repairs_but_no_repair_selects_those() {
     assert_eq!(store.logged(&format!("--since {last_post}")), ["untouched"]);
     for repair in ["undo", "redo", "erase --field title"] {
         let done = store.in_words(&format!("artifacts {repair} --author ops --yes"));
-        assert_eq!((done.code, &*done.answers), (0, "No write matches.\n"), "{repair}");
+        assert_eq!((done.code, &*done.answers), (5, "No write matches.\n"), "{repair}");
     }
+}
+
+#[test]
+fn the_log_still_says_who_has_undone_a_write_that_was_redone() {
+    let store = Store::start(&[]);
+    store.post("ci", "spec", "t-1", json!({"status": "draft"}));
+    assert_eq!(store.run("artifacts delete spec --token secret-of-ci").code, 0);
+    let repair = |line: &str| assert_eq!(store.run(&format!("artifacts {line} --author ci --yes")).code, 0, "{line}");
+    repair("undo --token secret-of-ann");
+    repair("redo");
+    assert_eq!(store.logged("--author ann"), ["t-1", "deleted"]);
+    for line in store.in_words("artifacts log").answers.lines() {
+        assert!(line.contains("  (earlier undone at ") && line.contains(" by ann)  (redone at "), "{line}");
+    }
+    for _ in 0..4 {
+        repair("undo");
+        repair("redo");
+    }
+    assert_eq!(store.logged("--author ann"), [""; 0], "a write keeps eight earlier marks");
 }

@@ -84,3 +84,31 @@ fn deletions_do_not_fill_the_quota() {
         store.post("ci", artifact, artifact, status("done"));
     }
 }
+
+#[test]
+fn a_redo_and_a_retry_say_what_a_purge_has_taken() {
+    let store = Store::start(&SHORT_RETENTION);
+    store.post("ci", "purged", "t-1", status("draft"));
+    store.post("ann", "erased", "t-2", json!({"status": "draft", "title": "Refunds"}));
+    for command in ["undo --author ci --yes", "erase --artifact erased --field title --yes", "delete purged erased"] {
+        assert_eq!(store.run(&format!("artifacts {command}")).code, 0, "{command}");
+    }
+    wait_for_purge(&store);
+    for command in ["undo --author ci", "erase --artifact erased --field title"] {
+        assert_eq!(store.run(&format!("artifacts {command} --yes")).json()["unchanged"], 1, "{command}");
+    }
+
+    for (artifact, id) in [("purged", "t-1"), ("erased", "t-2")] {
+        let line = json!({"artifact_id": artifact, "transition_id": id, "status": "corrected", "produced_refs": []});
+        let imported = store.shell("plimsoll artifacts import -", &format!("{line}\n")).remarks;
+        for remarks in [imported, store.post("ci", artifact, id, status("corrected")).remarks] {
+            assert!(remarks.contains("purged") && remarks.contains(" new ") && !remarks.contains("redo"), "{remarks}");
+        }
+    }
+
+    let redone = store.run("artifacts redo --author ci --yes");
+    let left = redone.lines()[0]["remainders"].as_array().unwrap().clone();
+    let left =
+        Vec::from_iter(left.iter().map(|one| (one["artifact_id"].as_str().unwrap(), one["reason"].as_str().unwrap())));
+    assert_eq!((redone.code, left), (6, vec![("purged", "purged")]));
+}

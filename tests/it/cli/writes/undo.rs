@@ -149,7 +149,7 @@ fn an_undo_names_what_it_cannot_take_back() {
         assert_has(&text, part);
     }
     let undone = store.run("artifacts undo --author ci --yes");
-    assert_eq!((undone.code, &undone.problem()["type"]), (5, &json!("urn:plimsoll:client:incomplete")));
+    assert_eq!((undone.code, &undone.problem()["type"]), (6, &json!("urn:plimsoll:client:incomplete")));
     let done = &undone.lines()[0];
     let mut reasons =
         Vec::from_iter(done["remainders"].as_array().unwrap().iter().map(|one| one["reason"].as_str().unwrap()));
@@ -159,7 +159,7 @@ fn an_undo_names_what_it_cannot_take_back() {
     let only_repeated = store.in_words("artifacts undo --author ci --artifact repeated --yes");
     assert!(only_repeated.code == 0 && only_repeated.answers.contains("repeated (t-3): "), "{only_repeated:?}");
     let nothing_else = store.in_words("artifacts undo --author ci --artifact moved --yes");
-    assert!(nothing_else.code == 5 && nothing_else.remarks.contains("1 listed effect"), "{nothing_else:?}");
+    assert!(nothing_else.code == 6 && nothing_else.remarks.contains("1 listed effect"), "{nothing_else:?}");
 }
 
 #[test]
@@ -206,7 +206,7 @@ fn the_command_for_after_a_partition_takes_the_later_writes_of_the_other_side_an
     let advice = partial.remarks.split_once("has them, run: plimsoll ").unwrap().1.lines().next().unwrap();
     for _ in 0..2 {
         let finished = dev.in_words(eu, &Vec::from_iter(advice.split(' ').chain(["--yes"])));
-        assert_eq!(finished.code, 0, "{finished:?}");
+        assert_eq!(finished.code, 6, "{finished:?}");
         assert_has(&finished.remarks, "plimsoll artifacts delete --if-undone job/far job/near\n");
         assert_has(&finished.remarks, "has spared 1 later write");
     }
@@ -224,4 +224,39 @@ fn until_includes_the_whole_second_minute_or_day_that_the_log_has_printed() {
         store.follow_advice(&undone.remarks);
     }
     assert_eq!(store.logged(&format!("--until {}.0Z", &line[..19])), [""; 0], "a fraction makes it exact");
+}
+
+#[test]
+fn a_selection_that_matches_nothing_fails_and_a_repeat_does_not() {
+    let store = Store::start(&[]);
+    store.post("ci", "spec", "t-1", json!({"status": "draft", "title": "Refunds"}));
+    assert_eq!(store.run("artifacts delete spec --token secret-of-ci").code, 0);
+    std::fs::write(store.folder.path().join("text"), "Refunds").unwrap();
+    for command in [
+        "undelete --since 1h",
+        "erase --containing-file text --yes",
+        "erase --field title --yes",
+        "undo --yes",
+        "redo --yes",
+    ] {
+        let codes =
+            ["cii", "ci", "ci"].map(|author| store.in_words(&format!("artifacts {command} --author {author}")).code);
+        assert_eq!(codes, [5, 0, 0], "{command}");
+    }
+    for options in ["undo --author cii --dry-run", "erase --artifact spec --field attribute:onwer --yes"] {
+        assert_eq!(store.in_words(&format!("artifacts {options}")).code, 5, "{options}");
+    }
+}
+
+#[test]
+fn the_log_and_the_preview_name_pull_requests() {
+    let store = Store::start(&[]);
+    let url = |number: u32| format!("https://github.com/acme/web/pull/{number}");
+    assert_eq!(store.run(&format!("set spec draft --pull-request {}", url(9))).code, 0);
+    let swap = format!("set spec --pull-request {} --remove-pull-request {} --token secret-of-ci", url(4), url(9));
+    assert_eq!(store.run(&swap).code, 0);
+    let log = store.in_words("artifacts log --author ci").answers;
+    assert_has(&log, "  linked acme/web#4, removed ref acme/web pull-request-9  ");
+    let preview = store.in_words("artifacts undo --author ci --dry-run").answers;
+    assert_has(&preview, "  spec: refs 2 → 1, unlinks acme/web#4, links acme/web#9\n");
 }

@@ -145,14 +145,19 @@ impl Report {
         Ok(())
     }
 
-    /// Shows a line that has repeated an undone transition, if there are not too many.
+    /// Shows a line that has repeated an undone or purged transition, if there are not too many.
     pub(super) fn note_undone(&mut self, line: &Line, accepted: &Accepted, printer: &mut Printer) {
         self.noted_undone += 1;
         if self.noted_undone <= UNDONE_SHOWN_MAX {
-            let Accepted { artifact_id, transition_id, .. } = accepted;
-            let detail = "it was undone, and stays so until `plimsoll artifacts redo` brings it back";
+            let Accepted { artifact_id, transition_id, undone, purged, .. } = accepted;
+            let detail = if *purged {
+                "it was not stored, because a purged transition keeps this id: give it a new one"
+            } else {
+                "it was undone, and stays so until `plimsoll artifacts redo` brings it back"
+            };
             let value = json!({
-                "line": line.number, "artifact_id": artifact_id, "transition_id": transition_id, "undone": true, "detail": detail,
+                "line": line.number, "artifact_id": artifact_id, "transition_id": transition_id, "undone": undone,
+                "purged": purged, "detail": detail,
             });
             printer.remark_or(&value, || format!("line {}, {transition_id}: {detail}", line.number));
         }
@@ -204,14 +209,14 @@ pub(super) fn print_summary(
     elapsed: Duration,
     printer: &mut Printer,
 ) -> Result<(), Failure> {
-    let Progress { accepted, repeated, undone, refused, held_back, conflicts, .. } = progress;
+    let Progress { accepted, repeated, undone, purged, refused, held_back, conflicts, .. } = progress;
     // Blank ones are none.
     let lines = accepted + repeated + refused;
     let rate = per_second(lines_now, elapsed);
     let seconds = elapsed.as_secs_f64();
     let value = json!({
         "lines": lines, "accepted": accepted, "repeated": repeated, "refused": refused, "held_back": held_back,
-        "conflicts": conflicts, "undone": undone,
+        "conflicts": conflicts, "undone": undone, "purged": purged,
         "seconds": seconds, "lines_per_second": rate,
     });
     printer.answer(&value, || {
@@ -227,6 +232,12 @@ pub(super) fn print_summary(
         printer.flush()?;
         printer.remark(format!(
             "Repeats of undone transitions, which have no effect: {undone}. To bring those back, run `plimsoll artifacts redo`."
+        ));
+    }
+    if *purged > 0 {
+        printer.flush()?;
+        printer.remark(format!(
+            "Repeats of purged transitions, which were not stored: {purged}. To store those lines, give them new transition ids."
         ));
     }
     Ok(())

@@ -48,6 +48,9 @@ pub(super) struct Progress {
     /// The lines that have repeated an undone transition.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub(super) undone: u64,
+    /// The lines with the id of a transition that a purge has left.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub(super) purged: u64,
     pub(super) refused: u64,
     /// Those among the refused that were held back.
     #[serde(default)]

@@ -36,6 +36,8 @@ pub(super) struct Store<'a> {
     pub(super) progress: Progress,
     /// The artifacts and ids of the transitions that this run has repeated, and that are undone.
     pub(super) undone: BTreeSet<(String, String)>,
+    /// Those of them that are purged, and so cannot be redone.
+    pub(super) purged: BTreeSet<(String, String)>,
 }
 
 impl Store<'_> {
@@ -205,8 +207,12 @@ impl Store<'_> {
                 {
                     return Err(refusal(&format!("the {what} of {:?}", transition.artifact_id), problem.clone()));
                 }
-                if matches!(&result.body, BatchBody::Accepted(accepted) if accepted.undone) {
-                    self.undone.insert((transition.artifact_id.clone(), transition.transition_id.clone()));
+                if let BatchBody::Accepted(accepted) = &result.body
+                    && accepted.undone
+                {
+                    let name = (transition.artifact_id.clone(), transition.transition_id.clone());
+                    self.purged.extend(accepted.purged.then(|| name.clone()));
+                    self.undone.insert(name);
                 }
                 all_results.push(result);
             }

@@ -5,12 +5,11 @@ use std::path::PathBuf;
 
 use anyhow::Context as _;
 use clap::{ArgGroup, Args};
-use plimsoll_client::wire::http::v1::{EraseRequest, Remainder, UndoRequest};
+use plimsoll_client::wire::http::v1::{EraseRequest, UndoRequest};
 use plimsoll_client::{Client, Error, Outcome, Repair, RepairRequest, UnixNanos};
-use plimsoll_domain::projection::{Field, NotAField, SoughtText, as_it_looks};
+use plimsoll_domain::projection::{Field, NotAField, as_it_looks};
 use plimsoll_node::platform::system_time;
 
-use super::copies::{self, Taken};
 use super::report::{PREVIEWED_REMAINDERS_MAX, Report, advise_deletion};
 use super::search_text;
 use super::selection::Selection;
@@ -21,7 +20,7 @@ use crate::printer::{Printer, counted, shell_option};
 /// The most cursors that a node reads at once.
 const CURSORS_MAX: usize = 1_000;
 
-/// A shorter text is not erased from a whole tenant without a question.
+/// To erase a shorter text from a whole tenant, the user has to see the preview and confirm it.
 const UNSEEN_TEXT_BYTES_MIN: usize = 4;
 
 #[derive(Debug, Args)]
@@ -31,12 +30,35 @@ pub(crate) struct RepairArguments {
     /// Accept a --prefix that does not end with a separator such as /. The prefix web also selects web-payroll/.
     #[arg(long, requires = "prefix")]
     literal_prefix: bool,
+    /// Accept an --author that is the name of several tokens, and take the selected writes of all of them.
+    #[arg(long, requires = "author")]
+    shared_author: bool,
     /// Do not ask. This is required without a terminal.
     #[arg(long)]
     yes: bool,
     /// Show the effect, and change nothing.
     #[arg(long)]
     dry_run: bool,
+}
+
+impl RepairArguments {
+    fn checked_selection(&self, action: &Action<'_>) -> Result<Selection, Failure> {
+        let selection = &self.selection;
+        selection.check_times()?;
+        if selection.is_empty() && !action.has_text() {
+            let options = "--author, --since, --until, --prefix, --artifact or --transition";
+            return Err(Failure::Config { detail: format!("select the writes to {} with {options}", action.verb()) });
+        }
+        if let Some(prefix) = selection.open_prefix().filter(|_| !self.literal_prefix) {
+            return Err(Failure::Config {
+                detail: format!(
+                    "--prefix {prefix:?} does not end with a separator, so it also selects \"{prefix}-other/\". Write \"{prefix}/\", \
+                     use --artifact for one artifact, or add --literal-prefix"
+                ),
+            });
+        }
+        Ok(if self.shared_author { selection.with_shared_author() } else { selection.clone() })
+    }
 }
 
 #[derive(Debug, Args)]
@@ -94,26 +116,11 @@ pub(super) async fn repair(
     arguments: &RepairArguments,
     printer: &mut Printer,
 ) -> Result<(), Failure> {
-    let selection = &arguments.selection;
-    selection.check_times()?;
-    if selection.is_empty() && !action.has_text() {
-        let options = "--author, --since, --until, --prefix, --artifact or --transition";
-        return Err(Failure::Config { detail: format!("select the writes to {} with {options}", action.verb()) });
-    }
-    if let Some(prefix) = selection.open_prefix().filter(|_| !arguments.literal_prefix) {
-        return Err(Failure::Config {
-            detail: format!(
-                "--prefix {prefix:?} does not end with a separator, so it also selects \"{prefix}-other/\". Write \"{prefix}/\", \
-                 use --artifact for one artifact, or add --literal-prefix"
-            ),
-        });
-    }
+    let selection = &arguments.checked_selection(action)?;
     let tried = format!("{} the writes", action.verb());
-    let mut plan = action.send(client, selection, Mode::DryRun, printer).await.map_err(Failure::request(&tried))?;
-    let copies = action.copies_left(client, selection).await.map_err(Failure::request(&tried))?;
-    add_remainders(&mut plan, copies.clone());
+    let plan = action.send(client, selection, Mode::DryRun, printer).await.map_err(Failure::request(&tried))?;
     let started_at = UnixNanos::from_rfc3339(&plan.started_at).context("the node has sent no valid time")?;
-    // The answer to the question may take hours, and nobody has seen the writes of that time.
+    // The user may take hours to answer. Writes that arrive meanwhile are not in the preview, so they are left alone.
     let counted = selection.up_to(started_at);
     let rest = if plan.current { counted.clone() } else { action.after_partition(selection, &plan, started_at) };
     let planned = Report { action, selection: &rest, repair: &plan, mode: Mode::DryRun };
@@ -122,8 +129,7 @@ pub(super) async fn repair(
     }
     if plan.changed == 0 && !action.marks_unchanged(&plan) {
         let result = Report { mode: Mode::Apply, ..planned }.conclude(printer);
-        action.advise(client, selection, &plan, printer).await;
-        return result;
+        return action.follow_up(client, selection, &plan, printer).await.and(result);
     }
     if arguments.yes {
         // The result lists what stays, so it is not listed twice.
@@ -138,16 +144,15 @@ pub(super) async fn repair(
         Failure::Request { tried, error: Box::new(error), hint }
     })?;
     done.examples = plan.examples;
-    add_remainders(&mut done, copies);
     keep_only_absent(client, &mut done.left_without_status).await;
-    // Writes that the dry run lacked may have arrived since, but be later than the time that it gave.
+    // If the dry run lacked some writes, the repair may miss them even if they have arrived since, because it ends at `started_at`.
     if done.current && !plan.current {
         done.current = false;
         done.regions_missing = plan.regions_missing;
         done.members_reached = plan.members_reached;
     }
     let result = Report { action, selection: &rest, repair: &done, mode: Mode::Apply }.conclude(printer);
-    action.advise(client, selection, &done, printer).await;
+    let result = action.follow_up(client, selection, &done, printer).await.and(result);
     if matches!(action, Action::Undo) && done.changed > 0 {
         let writes = if done.unchanged == 0 {
             "To reverse this"
@@ -159,12 +164,8 @@ pub(super) async fn repair(
     result
 }
 
-fn add_remainders(repair: &mut Repair, remainders: Vec<Remainder>) {
-    repair.unfinished += remainders.len() as u64;
-    repair.remainders.extend(remainders);
-}
-
-/// A later step of an undo may have given an artifact a status again. One that cannot be read is left out too, because it may have one.
+/// Keeps the artifacts that still have no status, because a later step of an undo may have given one back. If the node does not answer,
+/// the rest is dropped, so that we never advise deleting an artifact with a status.
 async fn keep_only_absent(client: &Client, artifact_ids: &mut BTreeSet<String>) {
     for ids in Vec::from_iter(std::mem::take(artifact_ids)).chunks(CURSORS_MAX) {
         let Ok(answer) = client.cursors(ids.to_vec()).await else { return };
@@ -215,22 +216,32 @@ impl Action<'_> {
         }
     }
 
-    /// Says what the user may want to do next. A node that is not current cannot know: another region may have given an artifact a status.
-    async fn advise(&self, client: &Client, selection: &Selection, done: &Repair, printer: &mut Printer) {
+    /// Prints the command that deletes the emptied artifacts, and fails if `--except-after` has left writes of the selected author. It does
+    /// neither if the node is not current, because another region may have given an artifact a status.
+    async fn follow_up(
+        &self,
+        client: &Client,
+        selection: &Selection,
+        done: &Repair,
+        printer: &mut Printer,
+    ) -> Result<(), Failure> {
         if !done.current {
-            return;
+            return Ok(());
         }
         advise_deletion(&done.left_without_status, printer);
-        if let Some(whole) = selection.without_exception()
-            && let Ok(spared) = self.send(client, &whole, Mode::DryRun, printer).await
-            && spared.changed > 0
-        {
-            let writes = counted(spared.changed, "later write");
-            printer.remark(format!(
-                "--except-after has spared {writes}. If the job has kept writing, run: {}",
-                self.command(&whole)
-            ));
+        let Some(whole) = selection.without_exception() else { return Ok(()) };
+        let spared = self.send(client, &whole, Mode::DryRun, printer).await;
+        let spared = spared.map_err(Failure::request("look for the author's later writes"))?.changed;
+        if spared == 0 {
+            return Ok(());
         }
+        let (writes, command) = (counted(spared, "later write"), self.command(&whole));
+        Err(Failure::Incomplete {
+            detail: format!(
+                "--except-after has spared {writes} of this author. If they are corrections, you are done. If the job has kept writing, \
+                 run: {command}"
+            ),
+        })
     }
 
     /// A command to copy into a shell.
@@ -246,23 +257,10 @@ impl Action<'_> {
         format!("plimsoll artifacts {} {}", self.verb(), options.join(" "))
     }
 
-    /// A node that is not current marks even the writes that look right, because another region may have the opposite mark.
+    /// Whether the repair also marks the writes that are already as requested. A node that is not current does, because another region may
+    /// have undone or redone them.
     pub(super) const fn marks_unchanged(&self, plan: &Repair) -> bool {
         plan.unchanged > 0 && !plan.current && !matches!(self, Self::Erase { .. })
-    }
-
-    async fn copies_left(&self, client: &Client, selection: &Selection) -> Result<Vec<Remainder>, Error> {
-        let sought;
-        let taken = match self {
-            _ if selection.deletions || selection.is_empty() => return Ok(Vec::new()),
-            Self::Redo => return Ok(Vec::new()),
-            Self::Undo => Taken::All,
-            Self::Erase { arguments, containing } => {
-                sought = containing.as_deref().and_then(SoughtText::new);
-                Taken::Erased { fields: &arguments.field, containing: sought.as_ref() }
-            }
-        };
-        copies::find(client, &selection.to_request(), &taken).await
     }
 
     async fn send(

@@ -11,6 +11,7 @@ use super::selection::Selection;
 use crate::failure::Failure;
 use crate::printer::table::{shortened, to_the_second};
 use crate::printer::{Lines, Printer, counted};
+use crate::projections::history::pull_request_name;
 use crate::projections::post::command_to_retire;
 use crate::projections::read::value_text;
 use crate::projections::staleness::regions;
@@ -71,6 +72,10 @@ impl Report<'_> {
     }
 
     fn check_finished(&self) -> Result<(), Failure> {
+        if self.has_missed() {
+            let detail = "nothing matches the options. Check them against `plimsoll artifacts log`".to_owned();
+            return Err(Failure::Missing { detail });
+        }
         // A dry run is how an operator checks that a text is gone.
         if (self.mode == Mode::DryRun && !self.action.has_text()) || self.repair.unfinished == 0 {
             return Ok(());
@@ -81,6 +86,17 @@ impl Report<'_> {
         }
         let (verb, effects) = (self.action.verb(), counted(self.repair.unfinished, "listed effect"));
         Err(Failure::Incomplete { detail: format!("the {verb} is incomplete: you have to correct {effects} yourself") })
+    }
+
+    /// Whether the options are probably mistyped. A repair that is repeated still finds its writes, but no longer the text that it has erased.
+    fn has_missed(&self) -> bool {
+        let Repair { changed, unchanged, none_selected, remainders, .. } = self.repair;
+        let is_missed = match self.action {
+            Action::Erase { containing: Some(_), .. } => *none_selected && !self.selection.is_empty(),
+            Action::Erase { .. } => changed + unchanged == 0,
+            Action::Undo | Action::Redo => *none_selected,
+        };
+        is_missed && remainders.is_empty()
     }
 
     fn gap(&self) -> Option<String> {
@@ -109,7 +125,8 @@ impl Report<'_> {
                     "These statuses stay, because other writes have them too:"
                 }
                 Action::Undo => "These effects cannot be undone:",
-                Action::Redo => "These are not redone:",
+                Action::Redo => "These do not come back:",
+                Action::Erase { containing: None, .. } => "The values stay in these artifacts:",
                 Action::Erase { .. } => "The text stays in these artifacts:",
             };
             lines.extend([heading.to_owned()]);
@@ -145,12 +162,14 @@ impl Report<'_> {
     }
 
     fn no_match(&self) -> &'static str {
-        if self.action.has_text() && self.repair.remainders.is_empty() {
+        if self.repair.none_selected && self.has_missed() {
+            "No write matches."
+        } else if self.action.has_text() && self.repair.remainders.is_empty() {
             "No title, URL or attribute of a selected write still contains the text."
         } else if self.action.has_text() {
             "No value with the text can be erased."
-        } else if self.repair.remainders.is_empty() {
-            "No write matches."
+        } else if matches!(self.action, Action::Erase { .. }) {
+            "No selected write has such a field."
         } else if matches!(self.action, Action::Redo) {
             "No selected write can be redone."
         } else {
@@ -190,10 +209,22 @@ pub(super) fn advise_deletion(artifact_ids: &BTreeSet<String>, printer: &mut Pri
     printer.remark(lines);
 }
 
-/// `status rejected → approved`, `owner bot → (none)`.
+/// `status rejected → approved`, `owner bot → (none)`, `unlinks acme/web#9`.
 fn change_text(FieldChange { field, before, after }: &FieldChange) -> String {
+    if field == "ref" {
+        let name = |value: &Value| pull_request_name(&value_text(value));
+        match (before, after) {
+            (Some(before), Some(after)) => return format!("ref {} → {}", name(before), name(after)),
+            (Some(before), None) => return format!("unlinks {}", name(before)),
+            (None, Some(after)) => return format!("links {}", name(after)),
+            (None, None) => {}
+        }
+    }
+    let second = |value: &Option<Value>| value.as_ref().and_then(Value::as_str).map(to_the_second);
+    let is_within_a_second = field == "since" && second(before) == second(after);
     let text = |value: &Option<Value>| match value {
         None | Some(Value::Null) => "(none)".to_owned(),
+        Some(Value::String(time)) if is_within_a_second => time.clone(),
         Some(Value::String(time)) if field == "since" => to_the_second(time),
         Some(value) => shortened(&value_text(value), VALUE_COLUMNS_MAX),
     };

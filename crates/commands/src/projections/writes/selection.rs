@@ -39,6 +39,9 @@ pub(super) struct Selection {
     /// Only deletions.
     #[arg(long, conflicts_with = "transition")]
     pub(super) deletions: bool,
+    /// Only a repair has this option.
+    #[arg(skip)]
+    is_author_shared: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -58,6 +61,10 @@ impl Selection {
     /// The same for a follower that resumes at a position. A duration would now leave out the writes that it has missed.
     pub(super) fn resumed(&self) -> Self {
         Self { since: self.since.filter(|since| !since.is_relative), ..self.clone() }
+    }
+
+    pub(super) fn with_shared_author(&self) -> Self {
+        Self { is_author_shared: true, ..self.clone() }
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -107,6 +114,7 @@ impl Selection {
         selection.artifact_id = self.artifact.as_ref().map(ToString::to_string);
         selection.transition_id = self.transition.as_ref().map(ToString::to_string);
         selection.deletions = self.deletions;
+        selection.shared_author = self.is_author_shared;
         selection
     }
 
@@ -114,6 +122,7 @@ impl Selection {
     pub(super) fn to_options(&self) -> Vec<String> {
         let options = [
             self.author.as_ref().map(|author| shell_option("author", author.as_str())),
+            self.is_author_shared.then(|| "--shared-author".to_owned()),
             self.since.map(|since| format!("--since {}", exact_text(since.time))),
             self.until.map(|until| format!("--until {}", end_text(until))),
             self.except_after.as_ref().map(|except| format!("--except-after {except}")),

@@ -1,6 +1,6 @@
 //! Facts: the unit that is stored, sent and reconciled.
 
-use super::amendments::Amendments;
+use super::amendments::{Amendments, Signature};
 use super::place::Place;
 use super::produced_refs::RefKey;
 use super::repeats::Repeats;
@@ -160,6 +160,13 @@ impl Fact {
 
     pub fn noted_repeats(&self) -> Repeats {
         self.repeats.as_deref().cloned().unwrap_or_default()
+    }
+
+    /// Its undos, redos and erasures, as far as it has noted them.
+    pub fn repairs(&self) -> impl Iterator<Item = &Signature> {
+        let earlier = self.repeats.iter().flat_map(|repeats| &repeats.earlier_marks);
+        let marks = earlier.chain(self.amendments.undo_mark()).map(|mark| &mark.signature);
+        marks.chain(self.amendments.erased().map(|(_, signature)| signature))
     }
 
     /// Whether it counts towards the quota of its tenant. Undone transitions, remainders and deletions do not, because a tenant cannot remove them.

@@ -87,7 +87,8 @@ pub struct PurgeCheck {
     deletion: Timestamp,
     /// Whether a status has followed it before it was due.
     has_come_back: bool,
-    was_due_earlier: bool,
+    /// The first deletion after which no status has followed in time.
+    due: Option<Timestamp>,
     last_deletion: Option<Timestamp>,
     cutoff: UnixNanos,
     retention: Duration,
@@ -97,20 +98,22 @@ impl PurgeCheck {
     /// Artifacts that were deleted by `cutoff` are due now.
     pub const fn new(present: &Projection, deletion: Timestamp, cutoff: UnixNanos, retention: Duration) -> Self {
         let last_deletion = present.tombstone;
-        Self { deletion, has_come_back: false, was_due_earlier: false, last_deletion, cutoff, retention }
+        Self { deletion, has_come_back: false, due: None, last_deletion, cutoff, retention }
     }
 
     /// Whether later facts can change the answer.
     pub fn needs_more(&self) -> bool {
         let is_back_for_good = self.has_come_back && Some(self.deletion) >= self.last_deletion;
-        !self.was_due_earlier && !is_back_for_good && self.deletion.time <= self.cutoff
+        self.due.is_none() && !is_back_for_good && self.deletion.time <= self.cutoff
     }
 
     /// Takes the next fact after the deletion, in the order of places.
     pub fn offer(&mut self, fact: &Fact) {
         let is_in_time = |then: UnixNanos| then.since(self.deletion.time) < self.retention.saturating_mul(2);
         // No later fact was accepted before this place.
-        self.was_due_earlier |= !self.has_come_back && !is_in_time(fact.place().time());
+        if !self.has_come_back && !is_in_time(fact.place().time()) {
+            self.due.get_or_insert(self.deletion);
+        }
         if let Some(next) = fact.deleted_at().filter(|next| *next > self.deletion) {
             (self.deletion, self.has_come_back) = (next, false);
         } else if fact.posted_status().is_some() && !fact.is_undone() {
@@ -120,7 +123,12 @@ impl PurgeCheck {
     }
 
     pub fn may_be_purged(&self) -> bool {
-        self.was_due_earlier || (!self.has_come_back && self.deletion.time <= self.cutoff)
+        self.due_deletion().is_some()
+    }
+
+    /// The deletion, this one or a later one, after which the artifact has stayed deleted until it was due.
+    pub fn due_deletion(&self) -> Option<Timestamp> {
+        self.due.or_else(|| (!self.has_come_back && self.deletion.time <= self.cutoff).then_some(self.deletion))
     }
 }
 

@@ -71,9 +71,7 @@ impl Erasure {
     pub fn places_left_in(&self, fact: &Fact, repeats: &Repeats) -> BTreeSet<TextPlace> {
         let Some(text) = &self.containing else { return BTreeSet::new() };
         let mut texts = vec![(TextPlace::ArtifactId, fact.artifact().as_str())];
-        let erasures = fact.amendments.erased().map(|(_, signature)| signature);
-        let mark = fact.amendments.undo_mark().map(|mark| &mark.signature);
-        let signatures = erasures.chain(mark).chain(&repeats.backdated).chain(&repeats.resolved);
+        let signatures = fact.repairs().chain(&repeats.backdated).chain(&repeats.resolved);
         let authors = signatures.map(|signature| &signature.author).chain(fact.author());
         texts.extend(authors.map(|author| (TextPlace::Author, author.as_str())));
         let erased_names = fact.amendments.erased().filter_map(|(field, _)| field.attribute_name());

@@ -1,7 +1,13 @@
-//! Repeats that change a transition. The transition keeps its first author, so the authors of such repeats are noted beside it.
+//! Repeats that change a transition. The transition keeps its first author, so the authors of such repeats are noted beside it. So are the
+//! authors of the undos and redos that a later one has replaced.
 
-use super::amendments::Signature;
-use super::fact::Fact;
+use std::collections::BTreeSet;
+
+use super::amendments::{Signature, UndoMark};
+use super::fact::{Body, Fact};
+
+/// A script that undoes and redoes in a loop must not make a fact grow for ever.
+const EARLIER_MARKS_MAX: usize = 8;
 
 /// The latest repeats that have changed one transition.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -10,6 +16,8 @@ pub struct Repeats {
     pub backdated: Option<Signature>,
     /// It resolved a ref, and has another author than the transition.
     pub resolved: Option<Signature>,
+    /// The latest undos and redos before the one that applies.
+    pub earlier_marks: BTreeSet<UndoMark>,
 }
 
 impl Repeats {
@@ -27,16 +35,33 @@ impl Repeats {
         let is_earlier = repeat.place().time() < original.place().time();
         let resolves = repeat.author() != original.author() && own.resolved_beyond(theirs).next().is_some();
         let signature = || Signature { stamp: repeat.first, author: author.clone() };
-        Self { backdated: is_earlier.then(signature), resolved: resolves.then(signature) }
+        Self { backdated: is_earlier.then(signature), resolved: resolves.then(signature), ..Self::default() }
     }
 
-    pub const fn is_empty(&self) -> bool {
-        self.backdated.is_none() && self.resolved.is_none()
+    /// The mark that a join of two forms of one write replaces. A tombstone and a remainder keep none.
+    pub fn replaced_between(one: &Fact, other: &Fact) -> Self {
+        let keeps_marks = !matches!(one.body, Body::Tombstone(_)) && !one.is_remainder && !other.is_remainder;
+        let marks = one.amendments.undo_mark().zip(other.amendments.undo_mark());
+        let replaced = marks.filter(|(one, other)| keeps_marks && one != other).map(|(one, other)| one.min(other));
+        Self { earlier_marks: replaced.into_iter().cloned().collect(), ..Self::default() }
     }
 
-    /// The later repeat of each kind.
+    pub fn is_empty(&self) -> bool {
+        self.backdated.is_none() && self.resolved.is_none() && self.earlier_marks.is_empty()
+    }
+
+    /// The later repeat of each kind, and the latest marks of both.
     #[must_use]
     pub fn join(self, other: Self) -> Self {
-        Self { backdated: self.backdated.max(other.backdated), resolved: self.resolved.max(other.resolved) }
+        let mut earlier_marks = self.earlier_marks;
+        earlier_marks.extend(other.earlier_marks);
+        while earlier_marks.len() > EARLIER_MARKS_MAX {
+            earlier_marks.pop_first();
+        }
+        Self {
+            backdated: self.backdated.max(other.backdated),
+            resolved: self.resolved.max(other.resolved),
+            earlier_marks,
+        }
     }
 }

@@ -65,10 +65,8 @@ impl Selection {
 
     /// Whether its author has undone, redone or erased a fact within its times. The log lists such a fact, but no repair selects it.
     pub fn matches_repair_of(&self, fact: &Fact) -> bool {
-        let mark = fact.amendments.undo_mark().map(|mark| &mark.signature);
-        let mut repairs = mark.into_iter().chain(fact.amendments.erased().map(|(_, signature)| signature));
         self.author.is_some()
-            && repairs.any(|Signature { stamp, author }| self.matches_acceptance(Some(author), *stamp))
+            && fact.repairs().any(|Signature { stamp, author }| self.matches_acceptance(Some(author), *stamp))
     }
 
     /// Whether a stamp from `first` to `last` can lie within its times.

@@ -24,9 +24,11 @@ pub struct NewSecret {
 }
 
 impl NewSecret {
-    pub fn of(random: [u8; 32]) -> Self {
+    /// `replaced` is the token that this one follows in a rotation.
+    pub fn of(random: [u8; 32], replaced: Option<TokenId>) -> Self {
         let (id, rest) = random.split_first_chunk().expect("32 bytes are more than 8");
         let id = TokenId::new(u64::from_be_bytes(*id));
+        let id = replaced.map_or(id, |replaced| id.replacing(replaced));
         let text = format!("{PREFIX}{id}_{}", HEXLOWER.encode(rest));
         Self {
             id,
@@ -66,6 +68,11 @@ pub(super) fn check(
         }
     }
     Some(Ok(grant_of(token)))
+}
+
+/// Whether the token can make writes, which then have its name.
+pub fn is_author(token: &ManagedToken) -> bool {
+    grant_of(token).is_author()
 }
 
 pub(super) fn grant_of(token: &ManagedToken) -> Grant {

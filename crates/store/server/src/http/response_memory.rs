@@ -27,8 +27,8 @@ use super::idle_connections::Activity;
 use super::response::is_event_stream;
 use super::tally::Tally;
 
-/// What a response that streams holds at a time, such as a download with one piece of its file.
-const PIECE_BYTES: u64 = 256 << 10;
+/// What a response that streams, such as a download, reserves for as long as it lasts.
+pub const STREAM_RESERVE_BYTES: u64 = 256 << 10;
 
 /// All responses together.
 const BYTES_MAX: usize = 128 << 20;
@@ -137,7 +137,7 @@ fn usual_frame_bytes(stream: &Response) -> u64 {
     if is_event_stream(stream) || text(header::CONTENT_ENCODING).is_some() {
         return 0;
     }
-    text(header::CONTENT_LENGTH).and_then(|length| length.parse().ok()).unwrap_or(PIECE_BYTES).min(PIECE_BYTES)
+    text(header::CONTENT_LENGTH).and_then(|length| length.parse().ok()).unwrap_or(u64::MAX).min(STREAM_RESERVE_BYTES)
 }
 
 #[derive(Default)]

@@ -53,7 +53,7 @@ mod tests {
     fn each_kind_of_secret_is_found_in_any_case_and_even_if_it_is_cut_short() {
         let key = ClusterKey::new([0xab; 32]);
         let generated = format!("{GENERATED_PREFIX}{}", "ab".repeat(32));
-        for secret in [key.reveal(), key.operator_token(), NewSecret::of([0xab; 32]).text, generated] {
+        for secret in [key.reveal(), key.operator_token(), NewSecret::of([0xab; 32], None).text, generated] {
             let text = format!("é/plimsoll_{secret}:7172,{} {}", secret.to_uppercase(), &secret[..secret.len() - 9]);
             assert_eq!(redact(&text), "é/plimsoll_<secret>:7172,<secret> <secret>");
             assert_eq!(misplaced(&text).unwrap().contains("cluster key"), secret == key.reveal());

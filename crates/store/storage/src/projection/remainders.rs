@@ -1,34 +1,45 @@
 //! Finds what a repair has to leave as it is, so that the operator learns of it.
 //!
-//! A step keeps nothing for the next. So each selected write looks only as far as its neighbours in the history, and leaves longer
-//! searches to the one write that they depend on. Otherwise every step would read the same histories again.
+//! Each selected write looks only as far as its neighbours in the history, and leaves longer searches to the one write that they depend
+//! on. Otherwise every step would read the same histories again.
 
 use std::collections::BTreeMap;
 
 use plimsoll_domain::command_ids::is_repeat_of_set;
 use plimsoll_domain::id::{ArtifactId, Status, TenantId, TransitionId, UNDELETE_PREFIX};
-use plimsoll_domain::projection::{Fact, Place, Repair, Selection, Signature, TextPlace};
+use plimsoll_domain::projection::{Effect, Fact, Place, Repair, Selection, Signature, TextPlace};
 use plimsoll_domain::timestamp::Timestamp;
 
 use crate::engine::Direction;
 use crate::error::ReadError;
+use crate::projection::commit::request::RepairOrder;
 use crate::projection::history::{Life, Undone};
 use crate::projection::history_walk::{Between, Walk};
 use crate::projection::projections::{Projections, retry_if_moved};
+use crate::projection::repair_notes::CheckedDeletions;
 use crate::projection::write_log::Logged;
 
 /// How many of an artifact's transitions after its deletion are searched for a copy of the hidden ones.
 const SEARCHED_MAX: usize = 2_000;
+
+/// Bounds the notes of one repair to about ten megabytes.
+const CHECKED_ARTIFACTS_MAX: usize = 50_000;
 
 /// An effect of the selected writes that an undo cannot take back, or that a redo does not bring back.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Remainder {
     /// The transitions that a deletion has hidden are gone.
     Purged,
+    /// A purge has taken the content of undone transitions, so they cannot be redone.
+    PurgedWhileUndone,
+    /// A deletion that came after their undo hides redone transitions.
+    DeletedWhileUndone,
     /// This transition is not selected, and repeats a status that a selected one has brought.
     RepeatedStatus(TransitionId),
     /// This transition has a copy of a selected status, which `set` needed for a link before the store was upgraded.
     CopiedStatus(TransitionId),
+    /// `track` has made this transition from a selected one of the document's former name.
+    CopiedByTrack { copy: TransitionId, former_name: ArtifactId },
     /// A selected repeat has resolved a ref of this transition.
     ResolvedRef(TransitionId),
     /// A selected repeat has given this transition an earlier time.
@@ -53,44 +64,89 @@ pub enum PurgeNeeds {
 }
 
 impl Projections {
-    /// For each artifact, the latest of the selected deletions that cannot be undone any more.
-    pub(super) async fn purged_deletions<'a>(
+    /// Finds out which of the selected deletions cannot be undone any more, and adds that to `checked`.
+    pub(super) async fn check_for_purges<'a>(
         &self,
         tenant: &TenantId,
         selected: impl Iterator<Item = &'a Fact>,
-    ) -> Result<BTreeMap<ArtifactId, Timestamp>, ReadError> {
+        checked: &mut BTreeMap<ArtifactId, CheckedDeletions>,
+    ) -> Result<(), ReadError> {
         let mut deletions = BTreeMap::<&ArtifactId, Vec<Timestamp>>::new();
         for fact in selected.filter(|fact| fact.transition().is_none() && !fact.is_undone()) {
             deletions.entry(fact.artifact()).or_default().push(fact.first);
         }
-        let mut purged = BTreeMap::new();
+        if checked.len() > CHECKED_ARTIFACTS_MAX {
+            checked.clear();
+        }
         for (artifact, mut stamps) in deletions {
             stamps.sort_unstable();
+            let known = checked.get(artifact).copied().unwrap_or_default();
             let search = || async {
                 let head = self.head(tenant, artifact)?.unwrap_or_default();
-                self.latest_purged((tenant, artifact, &head), &stamps).await
+                self.check_deletions((tenant, artifact, &head), &stamps, known).await
             };
-            purged.extend(retry_if_moved(search).await?.map(|stamp| (artifact.clone(), stamp)));
+            checked.insert(artifact.clone(), retry_if_moved(search).await?);
         }
-        Ok(purged)
+        Ok(())
     }
 
-    /// Why a repair leaves a selected deletion as it is, if it does. `purged` is from [`Self::purged_deletions`].
+    /// Why a repair leaves a selected deletion as it is, if it does. `checked` is from [`Self::check_for_purges`].
     pub(super) fn left_deletion(
         &self,
         repair: &Repair,
         fact: &Fact,
-        purged: &BTreeMap<ArtifactId, Timestamp>,
+        checked: &BTreeMap<ArtifactId, CheckedDeletions>,
     ) -> Option<Remainder> {
+        let is_purged = || checked.get(fact.artifact()).is_some_and(|checked| checked.is_purged(fact.first));
         match repair {
             _ if fact.transition().is_some() => None,
-            Repair::Undo if !fact.is_undone() && Some(&fact.first) <= purged.get(fact.artifact()) => {
-                Some(Remainder::Purged)
-            }
+            Repair::Undo if !fact.is_undone() && is_purged() => Some(Remainder::Purged),
             // A redo would destroy the history of a living artifact, with no time to take it back.
             Repair::Redo if fact.is_undone() && fact.first.time <= self.purge_cutoff() => Some(Remainder::OldDeletion),
             _ => None,
         }
+    }
+
+    /// The artifacts in which a redo brings back transitions that stay hidden, although they were not hidden before their undo.
+    pub(super) async fn deleted_while_undone(
+        &self,
+        tenant: &TenantId,
+        job: (&RepairOrder, &Selection),
+        selected: &[Logged],
+    ) -> Result<Vec<(ArtifactId, Remainder)>, ReadError> {
+        let mut last_hidden = BTreeMap::<&ArtifactId, &Fact>::new();
+        for Logged { fact, .. } in selected.iter().filter(|write| write.is_hidden && write.fact.is_undone()) {
+            let last = last_hidden.entry(fact.artifact()).or_insert(fact);
+            *last = std::cmp::max_by_key(*last, fact, |fact| fact.place());
+        }
+        let mut remainders = Vec::new();
+        for (artifact, fact) in last_hidden {
+            if retry_if_moved(|| self.was_deleted_while_undone(tenant, job, fact)).await? {
+                remainders.push((artifact.clone(), Remainder::DeletedWhileUndone));
+            }
+        }
+        Ok(remainders)
+    }
+
+    /// Only the last write that the redo changes before a deletion finds that deletion.
+    async fn was_deleted_while_undone(
+        &self,
+        tenant: &TenantId,
+        (order, selection): (&RepairOrder, &Selection),
+        undone: &Fact,
+    ) -> Result<bool, ReadError> {
+        let head = self.head(tenant, undone.artifact())?.unwrap_or_default();
+        let later = (Between { after: Some(undone.place()), before: None }, Direction::Forward);
+        let mut walk = Walk::new(self, (tenant, undone.artifact(), &head), later, |fact| !fact.is_remainder);
+        while let Some(fact) = walk.next().await? {
+            if selection.matches(&fact) && order.repair.effect_on(&fact, order.started_at) != Effect::Unchanged {
+                break;
+            }
+            if fact.deleted_at().is_some() {
+                return Ok(undone.amendments.undo_mark().is_some_and(|undo| undo.signature.stamp < fact.last));
+            }
+        }
+        Ok(false)
     }
 
     pub(super) async fn repeated_statuses(

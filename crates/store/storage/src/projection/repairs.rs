@@ -6,7 +6,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use plimsoll_domain::id::{ArtifactId, TenantId};
-use plimsoll_domain::projection::{Effect, Erasure, Fact, Field, Projection, Purge, Repair, Selection};
+use plimsoll_domain::projection::{
+    Effect, Erasure, Fact, Field, ProducedRef, Projection, Purge, RefState, Repair, Selection,
+};
 use plimsoll_domain::timestamp::UnixNanos;
 
 use crate::engine::Direction;
@@ -16,6 +18,7 @@ use crate::projection::history::{Life, Undone};
 use crate::projection::history_walk::{Between, Walk};
 use crate::projection::projections::{Projections, WhenFull, retry_if_moved};
 use crate::projection::remainders::{PurgeNeeds, Remainder, remainders_of_repeats};
+use crate::projection::repair_notes::{RepairKey, RepairNotes};
 use crate::projection::write_log::{LogOrder, Logged};
 
 /// The most writes of one step.
@@ -41,6 +44,8 @@ pub enum RepairMode {
 pub struct RepairStep {
     pub changed: u64,
     pub unchanged: u64,
+    /// Whether the step has met a selected write, even one to which the repair does not apply.
+    pub has_selected: bool,
     pub examples: Vec<(ArtifactId, Example)>,
     pub remainders: Vec<(ArtifactId, Remainder)>,
     /// The artifacts of this step that an undo has left without a status. Their transitions are purged only if they are deleted.
@@ -52,8 +57,14 @@ pub struct RepairStep {
 /// What a whole repair does to one artifact.
 #[derive(Debug)]
 pub enum Example {
-    Merged { before: Box<Projection>, after: Box<Projection> },
+    Merged { before: Box<ExampleState>, after: Box<ExampleState> },
     Erased(BTreeSet<Field>),
+}
+
+#[derive(Debug)]
+pub struct ExampleState {
+    pub projection: Projection,
+    pub refs: Vec<ProducedRef>,
 }
 
 impl Projections {
@@ -62,27 +73,64 @@ impl Projections {
     /// # Errors
     /// See [`WriteError`]. Some facts of the step may be changed.
     pub async fn repair(&self, tenant: &TenantId, job: &RepairJob, after: u64) -> Result<RepairStep, WriteError> {
-        // What a purge has left cannot be repaired, but its names may have the text of an erasure.
-        let searched =
-            Selection { includes_remainders: matches!(job.order.repair, Repair::Erase(_)), ..job.selection.clone() };
+        let key =
+            RepairKey { tenant: tenant.clone(), started_at: job.order.started_at, selection: job.selection.clone() };
+        let mut notes = self.running_repairs.take(&key);
+        let step = if self.find_copies(tenant, (&job.order.repair, &job.selection), &mut notes.copies).await? {
+            self.take_step(tenant, job, after, &mut notes).await?
+        } else {
+            RepairStep { next: Some(after), ..RepairStep::default() }
+        };
+        if step.next.is_some() {
+            self.running_repairs.keep(key, notes);
+        }
+        Ok(step)
+    }
+
+    async fn take_step(
+        &self,
+        tenant: &TenantId,
+        job: &RepairJob,
+        after: u64,
+        notes: &mut RepairNotes,
+    ) -> Result<RepairStep, WriteError> {
+        let searched = Selection { includes_remainders: true, ..job.selection.clone() };
         let page = self.writes(tenant, &searched, (LogOrder::OldestFirst, Some(after)), STEP_WRITES_MAX).await?;
         let mut step = RepairStep { next: (!page.is_last).then_some(page.reached), ..RepairStep::default() };
         let effect_on = |write: &Logged| job.order.repair.effect_on(&write.fact, job.order.started_at);
         let (mut selected, repeated): (Vec<Logged>, Vec<Logged>) =
             page.writes.into_iter().partition(|write| job.selection.matches(&write.fact));
+        step.has_selected = !selected.is_empty();
+        // What a purge has left cannot be repaired, but its names may have the text of an erasure.
         if let Repair::Erase(erasure) = &job.order.repair {
             step.remainders = self.text_left_in(tenant, erasure, &selected).await?;
         }
-        selected.retain(|write| !write.fact.is_remainder && effect_on(write) != Effect::None);
-        step.remainders.extend(self.leave_out_deletions(tenant, &job.order.repair, &mut selected).await?);
-        if job.order.repair == Repair::Undo {
-            step.remainders.extend(repeated.iter().flat_map(|write| remainders_of_repeats(write, &job.selection)));
-            step.remainders.extend(self.repeated_statuses(tenant, &job.selection, &selected).await?);
-            step.remainders.extend(self.remainders_of_deletions(tenant, &job.selection, &selected).await?);
+        selected.retain(|write| effect_on(write) != Effect::None);
+        let purged = Vec::from_iter(selected.extract_if(.., |write| write.fact.is_remainder));
+        let (lost, finished): (Vec<_>, Vec<_>) = purged.iter().partition(|write| effect_on(write) == Effect::Changes);
+        step.remainders.extend(self.leave_out_deletions(tenant, &job.order.repair, &mut selected, notes).await?);
+        match job.order.repair {
+            Repair::Undo => {
+                step.remainders.extend(repeated.iter().flat_map(|write| remainders_of_repeats(write, &job.selection)));
+                step.remainders.extend(self.repeated_statuses(tenant, &job.selection, &selected).await?);
+                step.remainders.extend(self.remainders_of_deletions(tenant, &job.selection, &selected).await?);
+            }
+            Repair::Redo => {
+                let artifacts = BTreeSet::from_iter(lost.iter().map(|write| write.fact.artifact().clone()));
+                step.remainders.extend(artifacts.into_iter().map(|artifact| (artifact, Remainder::PurgedWhileUndone)));
+                step.remainders
+                    .extend(self.deleted_while_undone(tenant, (&job.order, &job.selection), &selected).await?);
+            }
+            Repair::Erase(_) => {}
+        }
+        for ((artifact, copy), former_name) in
+            self.copies_of(tenant, &job.order.repair, &selected, &mut notes.copies).await?
+        {
+            step.remainders.push((artifact, Remainder::CopiedByTrack { copy, former_name }));
         }
         let changing = Vec::from_iter(selected.iter().filter(|write| effect_on(write) == Effect::Changes));
         step.changed = changing.len() as u64;
-        step.unchanged = (selected.len() - changing.len()) as u64;
+        step.unchanged = (selected.len() - changing.len() + finished.len()) as u64;
         match job.mode {
             RepairMode::Apply => {
                 let stamped = selected.iter().filter(|write| job.order.stamps(effect_on(write)));
@@ -141,14 +189,14 @@ impl Projections {
         tenant: &TenantId,
         repair: &Repair,
         selected: &mut Vec<Logged>,
+        notes: &mut RepairNotes,
     ) -> Result<BTreeMap<ArtifactId, Remainder>, ReadError> {
-        let purged = match repair {
-            Repair::Undo => self.purged_deletions(tenant, selected.iter().map(Logged::fact)).await?,
-            Repair::Redo | Repair::Erase(_) => BTreeMap::new(),
-        };
+        if *repair == Repair::Undo {
+            self.check_for_purges(tenant, selected.iter().map(Logged::fact), &mut notes.deletions).await?;
+        }
         let mut left = BTreeMap::new();
         selected.retain(|Logged { fact, .. }| {
-            let Some(remainder) = self.left_deletion(repair, fact, &purged) else { return true };
+            let Some(remainder) = self.left_deletion(repair, fact, &notes.deletions) else { return true };
             left.insert(fact.artifact().clone(), remainder);
             false
         });
@@ -220,14 +268,23 @@ impl Projections {
                 deletions.push(fact);
             }
         }
-        let purged = self.purged_deletions(tenant, deletions.iter()).await?;
+        let mut checked = BTreeMap::new();
+        self.check_for_purges(tenant, deletions.iter(), &mut checked).await?;
         let RepairOrder { repair, author, .. } = &job.order;
         let is_repaired =
-            |fact: &Fact| job.selection.matches(fact) && self.left_deletion(repair, fact, &purged).is_none();
+            |fact: &Fact| job.selection.matches(fact) && self.left_deletion(repair, fact, &checked).is_none();
         let repaired = |fact: Fact| if is_repaired(&fact) { repair.try_on(&fact, author) } else { fact };
-        let before = Box::new(head.projection.clone());
+        let refs = self.projection(tenant, artifact).await?.map(|whole| whole.refs).unwrap_or_default();
+        let before = Box::new(ExampleState { projection: head.projection.clone(), refs });
         let life = Life::present(self, (tenant, artifact), head, Undone::Included);
-        let (after, _) = life.fold(None, None, repaired, |_| false).await?;
-        Ok(Example::Merged { before, after: Box::new(after) })
+        let (projection, rows) = life.fold(None, None, repaired, |_| false).await?;
+        let refs = rows.changed().map(|(key, state)| {
+            let resolution = match state {
+                RefState::Pending => None,
+                RefState::Resolved { resolution, .. } => Some(resolution.clone()),
+            };
+            ProducedRef { key: key.clone(), resolution }
+        });
+        Ok(Example::Merged { before, after: Box::new(ExampleState { projection, refs: refs.collect() }) })
     }
 }

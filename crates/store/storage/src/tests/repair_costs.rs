@@ -276,3 +276,28 @@ fn a_read_of_the_past_goes_on_when_an_erasure_moves_its_facts() {
     assert!(matches!(then, Ok(Then::Known(whole)) if whole.winner.status.as_str() == "bad"));
     assert!(rows.load(Ordering::SeqCst) <= WRITES, "{rows:?} rows");
 }
+
+#[tokio::test]
+async fn the_steps_of_an_undo_of_old_deletions_read_each_history_once() {
+    const ARTIFACTS: usize = 3;
+    const YEAR_NANOS: u64 = 365 * 86_400 * 1_000_000_000;
+    let mut costs = Vec::new();
+    for deletions in [1_002, 4_008] {
+        let counted = Counted::new();
+        let store = &counted.store;
+        for life in 0..=deletions / ARTIFACTS {
+            for id in (0..ARTIFACTS).map(|at| format!("a-{at}")) {
+                store.accept(draft(&id, &format!("{id}-{life}"), "up")).await;
+                if life < deletions / ARTIFACTS {
+                    store.retire(&id).await;
+                }
+            }
+        }
+        store.now.fetch_add(YEAR_NANOS, Ordering::SeqCst);
+        let selection = Selection { is_only_deletions: true, ..by("ci") };
+        let (cost, step) = counted.cost(store.run(&dry_run(store, selection))).await;
+        assert_eq!((step.changed, step.remainders), (deletions as u64, Vec::new()));
+        costs.push(cost);
+    }
+    assert!(2 * costs[1] <= 9 * costs[0], "{costs:?}");
+}

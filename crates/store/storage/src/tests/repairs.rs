@@ -289,3 +289,52 @@ async fn a_dry_run_and_a_repair_that_changes_nothing_keep_the_version() {
     assert_eq!(store.repair(Repair::Redo, by("ci")).await.unchanged, 1);
     assert_eq!(store.token("a").await, before);
 }
+
+#[tokio::test]
+async fn a_redo_names_a_deletion_that_came_after_the_undo_and_no_other() {
+    let store = Fixture::memory();
+    for name in ["before", "after", "by-job"] {
+        store.accept_from("job", draft(name, name, "bad")).await;
+    }
+    store.retire("before").await;
+    let job = Author::parse("job").unwrap();
+    store.projections.retire(&store.tenant, artifact("by-job"), Expectation::Any, job).await.unwrap();
+    assert_eq!(store.repair(Repair::Undo, by("job")).await.changed, 4);
+    store.retire("after").await;
+    let redone = store.repair(Repair::Redo, by("job")).await;
+    assert_eq!((redone.changed, redone.remainders), (4, vec![(artifact("after"), Remainder::DeletedWhileUndone)]));
+}
+
+fn dated(hundredths: u32, draft: Draft) -> Draft {
+    Draft { occurred_at: Some(format!("1970-01-01T00:00:00.{hundredths:02}Z")), ..draft }
+}
+
+#[tokio::test]
+async fn the_copies_of_a_move_are_named_in_any_step_and_similar_writes_are_not() {
+    let store = Fixture::memory();
+    for (name, hundredths) in [("old", 10), ("other", 11)] {
+        store.accept(dated(1, draft(name, &format!("track-1-{name}"), "draft"))).await;
+        store.accept_from("job", dated(hundredths, titled(draft(name, name, "bad"), "hunter2"))).await;
+        store.accept(dated(20, draft(name, &format!("track-2-{name}"), "removed"))).await;
+    }
+    for at in 0..1_000 {
+        store.accept_from("job", dated(10, draft(&format!("untracked-{at}"), &format!("t-{at}"), "bad"))).await;
+    }
+    store.accept(dated(10, draft("new", "moved-status-1", "bad"))).await;
+    let title = Draft { status: None, ..titled(draft("new", "set-repeat-moved-1", ""), "hunter2") };
+    store.accept(dated(10, title)).await;
+    let copy = |copy| (artifact("new"), Remainder::CopiedByTrack { copy: id(copy), former_name: artifact("old") });
+
+    let of_other = Selection { artifact: Some(artifact("other")), ..by("job") };
+    assert_eq!(store.repair(Repair::Undo, of_other).await.remainders, []);
+    let within = plimsoll_domain::prefixes::Prefixes::of([artifact("old")]);
+    assert_eq!(store.repair(Repair::Undo, Selection { within, ..by("job") }).await.remainders, []);
+    assert_eq!(
+        store.repair(Repair::Undo, by("job")).await.remainders,
+        [copy("moved-status-1"), copy("set-repeat-moved-1")]
+    );
+    for _ in 0..2 {
+        let of_old = Selection { artifact: Some(artifact("old")), ..Selection::default() };
+        assert_eq!(store.repair(erasure_of("hunter2"), of_old).await.remainders, [copy("set-repeat-moved-1")]);
+    }
+}

@@ -17,7 +17,7 @@ use super::stamp::StampV1;
 use super::v3::{self, FactV3};
 use super::v4::{self, FactV4};
 use super::v5::{self, FactV5};
-use super::v6::{self, FactV6, RepeatsV6};
+use super::v6::{self, FactV6};
 use super::v7;
 use super::{RecordError, decode, decode_first, decode_start, decode_tail, encode, schema_of};
 use crate::compact;
@@ -283,7 +283,7 @@ pub fn encode_fact(tenant: &TenantId, fact: &Fact) -> Vec<u8> {
         let (texts, named) = (FactV4::of(fact).unwrap_or_default(), FactV5::of(fact).unwrap_or_default());
         let start = (base, FactV3::of(fact), texts, FactV6::of(fact));
         if v7::is_needed_for(fact) {
-            let repeats = fact.repeats.as_deref().map(RepeatsV6::of).unwrap_or_default();
+            let repeats = fact.repeats.as_deref().map(v7::RepeatsV7::of).unwrap_or_default();
             return encode(v7::SCHEMA, &(start, repeats, named));
         }
         return encode(v6::SCHEMA, &(start, named));
@@ -301,7 +301,7 @@ pub fn encode_fact(tenant: &TenantId, fact: &Fact) -> Vec<u8> {
 pub fn decode_fact(value: &[u8]) -> Result<StoredFact, RecordError> {
     let mut since = None;
     let mut amended = None;
-    let mut repeats = RepeatsV6::default();
+    let mut repeats = v7::RepeatsV7::default();
     let (FactV1 { tenant, first, last, body }, added, metadata) = match schema_of(value) {
         Some(schema @ (v6::SCHEMA | v7::SCHEMA)) => {
             let ((base, added, texts, of_v6), rest): ((_, FactV3<'_>, FactV4<'_>, FactV6<'_>), _) =

@@ -29,7 +29,7 @@ pub(super) struct FactV6<'a> {
 }
 
 #[derive(Serialize, Deserialize)]
-struct UndoMarkV6<'a> {
+pub(super) struct UndoMarkV6<'a> {
     #[serde(borrow)]
     signature: SignatureV6<'a>,
     is_undone: bool,
@@ -83,7 +83,7 @@ fn check(fact: &Fact) -> Result<(), RecordError> {
 }
 
 impl<'a> UndoMarkV6<'a> {
-    fn of(mark: &'a UndoMark) -> Self {
+    pub(super) fn of(mark: &'a UndoMark) -> Self {
         Self {
             signature: SignatureV6::of(&mark.signature),
             is_undone: mark.is_undone,
@@ -91,7 +91,7 @@ impl<'a> UndoMarkV6<'a> {
         }
     }
 
-    fn read(self) -> Result<UndoMark, RecordError> {
+    pub(super) fn read(self) -> Result<UndoMark, RecordError> {
         Ok(UndoMark {
             signature: self.signature.read()?,
             is_undone: self.is_undone,
@@ -119,13 +119,13 @@ pub(super) struct RepeatsV6<'a> {
 }
 
 impl<'a> RepeatsV6<'a> {
-    pub(super) fn of(Repeats { backdated, resolved }: &'a Repeats) -> Self {
+    pub(super) fn of(Repeats { backdated, resolved, .. }: &'a Repeats) -> Self {
         Self { backdated: backdated.as_ref().map(SignatureV6::of), resolved: resolved.as_ref().map(SignatureV6::of) }
     }
 
     pub(super) fn read(self) -> Result<Repeats, RecordError> {
         let [backdated, resolved] = [self.backdated, self.resolved].map(|one| one.map(SignatureV6::read).transpose());
-        Ok(Repeats { backdated: backdated?, resolved: resolved? })
+        Ok(Repeats { backdated: backdated?, resolved: resolved?, ..Repeats::default() })
     }
 }
 

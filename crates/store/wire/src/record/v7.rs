@@ -1,13 +1,14 @@
 //! Version 7 of facts and heads: with deletions of their own, remainders, refs that are opened without a status, repeats, or the start of a run.
 //!
-//! A fact has the layout of version 6 with its repeats before the fields of version 5, and two more kinds of body.
+//! A fact has the layout of version 6 with its repeats and earlier undo marks before the fields of version 5, and two more kinds of body.
 //! A head has the fields of version 3, if it needs them, and the fields below between those of version 4 and those of version 5. All other records keep their bytes.
 
-use plimsoll_domain::projection::{Body, Fact, Gap, Place, Projection, RunStart};
+use plimsoll_domain::projection::{Body, Fact, Gap, Place, Projection, Repeats, RunStart};
 use plimsoll_domain::timestamp::UnixNanos;
 use serde::{Deserialize, Serialize};
 
 use super::stamp::{StampV1, place};
+use super::v6::{RepeatsV6, UndoMarkV6};
 use super::{RecordError, decode, encode};
 
 pub const SCHEMA: u8 = 7;
@@ -20,6 +21,27 @@ pub fn is_needed_for(fact: &Fact) -> bool {
         }
         Body::Tombstone(_) => false,
         Body::Deletion(_) => true,
+    }
+}
+
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct RepeatsV7<'a> {
+    #[serde(borrow)]
+    latest: RepeatsV6<'a>,
+    earlier_marks: Vec<UndoMarkV6<'a>>,
+}
+
+impl<'a> RepeatsV7<'a> {
+    pub(super) fn of(repeats: &'a Repeats) -> Self {
+        Self {
+            latest: RepeatsV6::of(repeats),
+            earlier_marks: repeats.earlier_marks.iter().map(UndoMarkV6::of).collect(),
+        }
+    }
+
+    pub(super) fn read(self) -> Result<Repeats, RecordError> {
+        let earlier_marks = self.earlier_marks.into_iter().map(UndoMarkV6::read).collect::<Result<_, _>>()?;
+        Ok(Repeats { earlier_marks, ..self.latest.read()? })
     }
 }
 

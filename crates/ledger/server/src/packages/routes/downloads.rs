@@ -40,6 +40,11 @@ const CACHE_CONTROL: &str = "private, max-age=31536000, immutable";
 /// About how much of a manifest is sent at once.
 const PIECE_BYTES: usize = 64 << 10;
 
+// A download holds one stored piece of its file at a time.
+const _: () = assert!(
+    plimsoll_ledger_storage::blobs::pieces::PIECE_BYTES <= plimsoll_server::http::response_memory::STREAM_RESERVE_BYTES
+);
+
 problems! {
     OfManifest: NotFound, PackageOpen, LedgerNotFormed, NoMajority, ProductUnavailable;
     OfDownload: NotFound, RangeOutside, LedgerNotFormed, NoMajority, ProductUnavailable;

@@ -51,8 +51,11 @@ async fn undo(node: &Node, selection: Value) -> Result<u64, String> {
     }
 }
 
+/// With `rotate`, so that only other rights are refused.
 async fn create(node: &Node, name: &str, prefix: &str) -> (u16, Value) {
-    let token = json!({"name": name, "tenant": "acme", "scopes": ["projections:write"], "write_prefixes": [prefix]});
+    let token = json!({
+        "name": name, "tenant": "acme", "scopes": ["projections:write"], "write_prefixes": [prefix], "rotate": true,
+    });
     call(node, "POST", "/tokens", &token).await
 }
 
@@ -138,4 +141,42 @@ async fn the_writes_of_a_revoked_token_are_told_apart_before_the_first_step_chan
     write(&node, web["secret"].as_str().unwrap(), "web/1").await;
     assert!(undo(&node, json!({"author": "job"})).await.is_err());
     assert_eq!(undo(&node, json!({"author": "job", "prefix": "api/"})).await, Ok(10_001));
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_rotation_gives_a_second_token_the_name_of_a_writer() {
+    let node = start(&Key::new("one"), CI_RULE);
+    let create = async |name: &str, rotate: bool| {
+        let token = json!({"name": name, "tenant": "acme", "scopes": ["write"], "rotate": rotate});
+        call(&node, "POST", "/tokens", &token).await
+    };
+    let (_, first) = create("job", false).await;
+    write(&node, first["secret"].as_str().unwrap(), "first").await;
+    assert_eq!(create("job", false).await.1["field"], "name");
+    let (_, second) = create("job", true).await;
+    write(&node, second["secret"].as_str().unwrap(), "second").await;
+    for token in [&first, &second] {
+        let revoking = Request::delete(format!("/tokens/{}", token["token"]["id"].as_str().unwrap()));
+        assert_eq!(node.begin(revoking, "secret-tokens", Body::empty()).await.status(), 200);
+    }
+    assert_eq!(create("job", false).await.1["field"], "name", "the writes of revoked tokens stay");
+    assert_eq!(undo(&node, json!({"author": "job"})).await, Ok(2));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_undo_refuses_a_name_that_unlimited_tokens_in_the_settings_share() {
+    let key = Key::new("one");
+    for (name, suffix) in [("job", ":write:job"), ("acme", "")] {
+        let tokens =
+            [format!("acme:{OPS}:read+write:ops"), format!("acme:of-api{suffix}"), format!("acme:of-web{suffix}")];
+        let node = Node::with(&Server::with(&[key.jwk()]), CI_RULE, &tokens);
+        for (secret, artifact) in [("of-api", "api/1"), ("of-api", "api/2"), ("of-web", "web/1")] {
+            write(&node, secret, artifact).await;
+        }
+        for selection in [json!({"author": name}), json!({"author": name, "artifact_id": "api/1"})] {
+            assert!(undo(&node, selection).await.unwrap_err().contains("--shared-author"));
+        }
+        assert_eq!(undo(&node, json!({"author": name, "transition_id": "api/2"})).await, Ok(1));
+        assert_eq!(undo(&node, json!({"author": name, "prefix": "api/", "shared_author": true})).await, Ok(1));
+    }
 }

@@ -34,6 +34,7 @@ pub(super) fn body(artifact: &ArtifactId, transition: &TransitionId, accepted: &
         committed_version: token,
         superseded: accepted.superseded,
         undone: accepted.is_undone,
+        purged: accepted.is_purged,
     }
 }
 

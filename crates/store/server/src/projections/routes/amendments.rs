@@ -11,7 +11,13 @@ pub(super) fn amendments(fact: &Fact, repeats: &Repeats, caller: &Caller) -> Ame
         author: caller.has_token.then(|| signature.author.to_string()),
     };
     let mark = fact.amendments.undo_mark();
+    let earlier = |is_undone| {
+        let marks = repeats.earlier_marks.iter().filter(|mark| mark.is_undone == is_undone);
+        marks.map(|mark| amendment(&mark.signature)).collect()
+    };
     Amendments {
+        undone_earlier: earlier(true),
+        redone_earlier: earlier(false),
         undone: mark.filter(|mark| mark.is_undone).map(|mark| amendment(&mark.signature)),
         redone: mark.filter(|mark| !mark.is_undone).map(|mark| amendment(&mark.signature)),
         erased: fact.amendments.erased().map(|(field, by)| (field.to_string(), amendment(by))).collect(),

@@ -81,7 +81,7 @@ open_enums! {
     /// Why an undo leaves an effect in place, or where an erasure leaves its text.
     RemainderReason {
         Purged = "purged", RepeatedStatus = "repeated_status", ResolvedRef = "resolved_ref", EarlierTime = "earlier_time",
-        EarlierDeletion = "earlier_deletion", Undeleted = "undeleted", OldDeletion = "old_deletion", Copied = "copied",
+        EarlierDeletion = "earlier_deletion", Undeleted = "undeleted", OldDeletion = "old_deletion", Copied = "copied", Hidden = "hidden",
         TextInStatus = "text_in_status", TextInRef = "text_in_ref", TextInAttributeName = "text_in_attribute_name",
         TextInTransitionId = "text_in_transition_id", TextInArtifactId = "text_in_artifact_id", TextInAuthor = "text_in_author",
         SimilarValue = "similar_value",

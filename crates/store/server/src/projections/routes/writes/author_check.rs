@@ -1,8 +1,9 @@
 //! Keeps a repair from taking the writes of two tokens that share a name.
 //!
-//! Creating such a token is refused, but that cannot cover everything: tokens of earlier releases, revoked ones, those created on both
-//! sides of a partition, and the names in the claims of JWTs. So before a repair by author changes anything, the node reads its writes,
-//! and refuses unless one token can have made them all. A write shows its artifact, and whether its token was limited to prefixes.
+//! Creating such a token is refused, but that cannot cover everything: tokens in the settings, those of earlier releases, those created
+//! on both sides of a partition, and the names in the claims of JWTs. A write shows only its artifact, and whether its token was limited
+//! to prefixes. So a repair by author is refused if two writers with that name may write the same selected artifact. If their prefixes
+//! keep them apart, the node first reads the selected writes, and refuses unless one token can have made them all.
 
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::projection::{Fact, IdScope, Selection};
@@ -11,10 +12,14 @@ use serde::{Deserialize, Serialize};
 use crate::http::app::App;
 use crate::http::error::{ApiError, invalid};
 use crate::http::limited_writer::LimitedWriter;
+use crate::http::namesakes;
 
 /// One step of the check reads about as long as one step of a repair writes.
 const PAGES_MAX: usize = 10;
 const PAGE_WRITES_MAX: usize = 1_000;
+
+const SHARED_NAME: &str = "is the name of several writers, such as two API tokens, and their writes cannot be told apart. Select only the \
+                           writes that you mean, and set shared_author to true (--shared-author on the command line)";
 
 /// What the check passes from one step to the next.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -53,6 +58,11 @@ impl AuthorCheck {
     ) -> Result<Checked, ApiError> {
         if self.has_passed {
             return Ok(Checked::Passed(after));
+        }
+        let author = selection.author.as_ref().filter(|_| selection.transition.is_none());
+        if author.is_some_and(|author| namesakes::overlap_in(&app.access.namesakes(tenant, author.as_str()), selection))
+        {
+            return Err(invalid("selection.author", SHARED_NAME));
         }
         let author = selection.author.as_ref().filter(|_| selection.artifact.is_none());
         let writers = author.map(|author| app.access.limited_writers(tenant, author)).unwrap_or_default();

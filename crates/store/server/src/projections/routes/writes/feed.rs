@@ -39,7 +39,7 @@ parameters! {
 
 /// Follow writes
 ///
-/// Delivers every selected transition and each artifact's latest deletion at least once, and again when it changes. Unlike the change feed,
+/// Delivers every selected transition and deletion at least once, and again when it changes. Unlike the change feed,
 /// it skips no status. Send the same selection with each request. Another member may repeat writes, and leaves none out. A node that cannot
 /// be sure of that responds with 410. So does every node if the tenant, the prefixes of the token or `prefix` have changed since the position.
 #[utoipa::path(

@@ -40,7 +40,7 @@ problems! {
 
 /// List writes
 ///
-/// The tenant's transitions, and the latest deletion of each artifact, in the order in which this node has stored them. A write that is
+/// The tenant's transitions and deletions, in the order in which this node has stored them. A write that is
 /// repeated, undone or erased moves to the end. A page can have fewer than `limit` items, or none, and still have a next one, which only the
 /// same node can give.
 ///

@@ -3,10 +3,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use plimsoll_domain::id::ArtifactId;
-use plimsoll_domain::projection::{Field, Projection, TextPlace};
-use plimsoll_storage::projection::{Example, PurgeNeeds, Remainder};
+use plimsoll_domain::projection::{Field, ProducedRef, RefKey, RefMark, TextPlace};
+use plimsoll_storage::projection::{Example, ExampleState, PurgeNeeds, Remainder};
 use plimsoll_wire::http::v1::{self, FieldChange, RemainderReason, RepairExample};
 use serde_json::Value;
+
+/// An artifact can have thousands of refs.
+const CHANGED_REFS_MAX: usize = 10;
+
+const PURGED_WHILE_UNDONE: &str =
+    "its undone transitions are purged: post them again with new ids, or take them from a backup";
+
+const DELETED_WHILE_UNDONE: &str = "the transitions stay hidden, because the artifact was deleted after their undo: bring it back with `plimsoll artifacts undelete`";
 
 /// The fields of an example, in the order in which they are shown.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -15,6 +23,7 @@ enum Shown {
     Since,
     Metadata(Field),
     Refs,
+    Ref(RefKey),
 }
 
 impl Shown {
@@ -24,6 +33,7 @@ impl Shown {
             Self::Since => "since".to_owned(),
             Self::Metadata(field) => field.to_string(),
             Self::Refs => "refs".to_owned(),
+            Self::Ref(_) => "ref".to_owned(),
         }
     }
 }
@@ -38,7 +48,7 @@ pub(super) fn example((artifact, example): (ArtifactId, Example)) -> RepairExamp
 }
 
 /// What readers see of an artifact.
-fn values(projection: &Projection) -> BTreeMap<Shown, Value> {
+fn values(ExampleState { projection, refs }: &ExampleState) -> BTreeMap<Shown, Value> {
     let Some(winner) = &projection.winner else { return BTreeMap::new() };
     let metadata = projection.metadata();
     let mut values = BTreeMap::new();
@@ -52,6 +62,13 @@ fn values(projection: &Projection) -> BTreeMap<Shown, Value> {
     if projection.refs.count > 0 {
         values.insert(Shown::Refs, projection.refs.count.into());
     }
+    for ProducedRef { key, resolution } in refs {
+        if metadata.ref_marks.get(key) != Some(&RefMark::Removed) {
+            let pending = || format!("{} (pending)", key.target_repo);
+            let name = resolution.as_ref().map_or_else(pending, |resolution| resolution.url.to_string());
+            values.insert(Shown::Ref(key.clone()), name.into());
+        }
+    }
     values
 }
 
@@ -63,17 +80,24 @@ fn differences(before: &BTreeMap<Shown, Value>, after: &BTreeMap<Shown, Value>) 
         before: before.get(field).cloned(),
         after: after.get(field).cloned(),
     };
-    changed.map(change).collect()
+    let (refs, others): (Vec<_>, Vec<_>) = changed.partition(|field| matches!(field, Shown::Ref(_)));
+    others.into_iter().chain(refs.into_iter().take(CHANGED_REFS_MAX)).map(change).collect()
 }
 
 pub(super) fn remainder((artifact, remainder): (ArtifactId, Remainder)) -> v1::Remainder {
-    let of_text;
+    let formatted;
     let (reason, transition, detail) = match remainder {
         Remainder::Purged => (
             RemainderReason::Purged,
             None,
             "the deletion stays, because the artifact is purged: post it again, or take it from a backup",
         ),
+        Remainder::PurgedWhileUndone => (RemainderReason::Purged, None, PURGED_WHILE_UNDONE),
+        Remainder::DeletedWhileUndone => (RemainderReason::Hidden, None, DELETED_WHILE_UNDONE),
+        Remainder::CopiedByTrack { copy, former_name } => {
+            formatted = format!("`track` has copied a value of {former_name} after a move: repair this transition too");
+            (RemainderReason::Copied, Some(copy), formatted.as_str())
+        }
         Remainder::RepeatedStatus(id) => (
             RemainderReason::RepeatedStatus,
             Some(id),
@@ -111,8 +135,8 @@ pub(super) fn remainder((artifact, remainder): (ArtifactId, Remainder)) -> v1::R
         ),
         Remainder::Text(place, id, needs) => {
             let (reason, advice) = text_left_in(place, needs);
-            of_text = advice;
-            (reason, id, of_text.as_str())
+            formatted = advice;
+            (reason, id, formatted.as_str())
         }
     };
     v1::Remainder {
