@@ -241,7 +241,11 @@ export class Edits {
     const attribution = this.#attributions.get(edit);
     // An edit of an earlier page may be submitted before this one knows its user.
     if (attribution === undefined && this.#session.identity === undefined) await this.#session.check();
-    if (attribution === undefined) this.#requireAuthor(edit);
+    if (attribution === undefined) {
+      // TanStack Query may have held the click back until its user has left. It then waits in the storage for that user.
+      if (edit.state === "pending" && edit.author !== undefined) this.#keep(edit);
+      this.#requireAuthor(edit);
+    }
     Object.assign(edit, { state: "pending", reason: undefined, endedAt: undefined });
     this.#listed.set(edit.id, edit);
     this.#keep(edit);

@@ -16,6 +16,9 @@ const REQUESTS_AT_ONCE = 3;
 /** The largest page of the list. */
 const PAGE_ROWS = 1_000;
 
+/** A whole list with this many rows is about to make its page slow. */
+const LONG_LIST_ROWS = 10_000;
+
 /** The most groups that a count names. */
 const GROUPS_MAX = 100;
 
@@ -119,6 +122,7 @@ export class Reader {
         items.push(...value.items);
         stalenessMs = Math.max(stalenessMs, stalenessOf(headers));
         page = value.next;
+        if (filter.limit === undefined && items.length > LONG_LIST_ROWS) warnOnce(longListWarning(filter));
         if (page !== undefined && items.length < limit) continue;
         const coverage = coverageOf(askedAt - stalenessMs, position, hadGap);
         return { value: items, isPart: page !== undefined, groups: value.groups, coverage };
@@ -202,6 +206,10 @@ export class Reader {
       }
     }
   }
+}
+
+function longListWarning({ prefix }: ListSelection): string {
+  return `listQuery is loading over ${LONG_LIST_ROWS} rows with the prefix "${prefix}". pageQuery loads only the first ones`;
 }
 
 function stalenessOf(headers: Headers): number {

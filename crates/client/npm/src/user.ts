@@ -11,6 +11,9 @@ const VOLATILE_CLAIMS = [
   ...["session_state", "aio", "rh", "uti", "event_id", "origin_jti"],
 ];
 
+/** The claims that say how and where a user has signed in. They may change the user's rights, but not the tenant. */
+const SIGN_IN_CLAIMS = ["acr", "acrs", "amr", "ipaddr"];
+
 /** How long the `token` function may take to say who the user is, in milliseconds. */
 const CHECK_MS = 5_000;
 
@@ -219,7 +222,8 @@ function userOf(claims: Claims): string {
 }
 
 function digestOf(claims: Claims): string {
-  return digest([...claims].filter(([name]) => !VOLATILE_CLAIMS.includes(name)).sort());
+  const isLasting = (name: string): boolean => !VOLATILE_CLAIMS.includes(name) && !SIGN_IN_CLAIMS.includes(name);
+  return digest([...claims].filter(([name]) => isLasting(name)).sort());
 }
 
 function differences(one: Claims, other: Claims): string[] {

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { dehydrate, hydrate, MutationObserver } from "@tanstack/query-core";
-import { now, openPage, statuses } from "./model.js";
+import { jwt, now, openPage, statuses } from "./model.js";
 
 const APPROVE = { artifact_id: "a", status: "approved" };
 
@@ -99,6 +99,36 @@ test("a conditional edit does not fail because of the earlier edit of its scope"
   const { error } = await world.settle(Promise.all(["first", "second", "third"].map(edit)));
   assert.deepEqual([error, world.facts.at(-1).status], [undefined, "third"]);
 });
+
+for (const obstacle of ["its scope", "its onMutate", "the function around post"]) {
+  test(`an edit that waits for ${obstacle} while another user signs in is sent when its user returns`, async (t) => {
+    let sub = "ann";
+    const { world, live, queries } = await openPage(t, { client: { token: () => jwt("acme", { sub }) } });
+    const [scope, earlier] = [{ id: "review" }, later()];
+    const options = {
+      "its scope": { scope, mutationFn: live.post },
+      "its onMutate": { onMutate: earlier.wait, mutationFn: live.post },
+      "the function around post": { mutationFn: (post) => live.post({ ...post }) },
+    }[obstacle];
+    if (options.scope) mutate(queries, { scope, mutationFn: earlier.wait });
+    await world.pass(0);
+    world.setOnline(false);
+    const posting = mutate(queries, options, APPROVE);
+    await world.pass(1_000);
+    sub = "bob";
+    await world.pass(10_000);
+    earlier.resolve?.();
+    await world.pass(1_000);
+    world.setOnline(true);
+    assert.equal((await world.settle(posting)).error.name, "PostponedError");
+    await world.pass(60_000);
+    assert.deepEqual([world.received, live.edits()], [[], []]);
+    sub = "ann";
+    await world.pass(10_000);
+    const sent = world.received.map(({ user, status }) => `${user} ${status}`);
+    assert.deepEqual([sent, world.stored.size], [["ann approved"], 0]);
+  });
+}
 
 test("a mutation that is removed from the cache before its edit is shown sends nothing", async (t) => {
   const { world, live, queries } = await openPage(t);

@@ -42,6 +42,16 @@ test("a page takes one read, and changes take none", async (t) => {
   assert.equal(page.data().rows[0], before.rows[0]);
 });
 
+test("a whole list that is long stays whole, and names pageQuery once", async (t) => {
+  const warn = t.mock.method(console, "warn", () => {});
+  const { live, show } = openTab(t, 11_001);
+  await show(live.pageQuery("card/"));
+  assert.equal(warn.mock.callCount(), 0);
+  assert.equal((await show(live.listQuery("card/"))).data().length, 11_001);
+  const texts = warn.mock.calls.map(({ arguments: [text] }) => text);
+  assert.match(texts.join("\n"), /^plimsoll: listQuery .* "card\/"\. pageQuery .*$/);
+});
+
 // As in TanStack/db#872 and #1044, where a deleted row stayed or was not replaced.
 test("a page is filled again when its rows leave, and says when it has become the whole list", async (t) => {
   const { world, live, show } = openTab(t, 200);

@@ -78,6 +78,22 @@ for (const claim of ["sid", "session_state"]) {
   });
 }
 
+test("an edit of a page that has never reached a node survives a sign-in by another method", async (t) => {
+  const world = World.of(t);
+  world.openTab();
+  world.setOnline(false);
+  let method = { acr: "1", amr: ["pwd"] };
+  const { live, mount } = world.store({ token: () => jwt("acme", { sub: "ann", ...method }) });
+  mount(live.listQuery());
+  live.post({ artifact_id: "a", status: "approved" }).catch(() => {});
+  await world.pass(60_000);
+  method = { acr: "0", amr: ["pwd", "otp"] };
+  await world.pass(60_000);
+  world.setOnline(true);
+  await world.pass(20_000);
+  assert.deepEqual([live.edits(), newestOf(world)], [[], "acme ann approved"]);
+});
+
 test("a click just after the token has become empty waits for its user", async (t) => {
   let token = jwt("acme", { sub: "ann" });
   const { world, live } = await openPage(t, { client: { token: () => token } });
