@@ -9,7 +9,7 @@ import { Cluster } from "./support/cluster.js";
 const SPECS = [
   ["specs/a", "In review", { title: "Zebra crossing", attributes: { owner: "ann", labels: ["api", "mail"] } }],
   ["specs/b", "in_review", { title: "apple pay", attributes: { owner: "ben", labels: ["api"] } }],
-  ["specs/c", "In review", { attributes: { owner: "chen", labels: ["mail"] } }],
+  ["specs/c", "In review (second round)", { attributes: { owner: "chen", labels: ["mail"] } }],
   ["specs/d", "Draft", { title: "Mango 10", attributes: { owner: "ann" } }],
   ["specs/e", "Accepted", { title: "Mango 9, a draft" }],
 ];
@@ -119,6 +119,7 @@ test("a search finds a status, alone or beside other matches", async () => {
     "/where?q=in+review",
     "/where?q=In_Review",
     "/where?q=review",
+    "/where?q=in+review+(second+round)",
     "/artifacts?search=in+review",
   ]) {
     await visit(address);
@@ -131,6 +132,10 @@ test("a search finds a status, alone or beside other matches", async () => {
   assert.deepEqual(await ids(), specs("d"));
   await visit("/artifacts?prefix=builds/&search=in+review");
   await shows(tab, "No artifact has in review");
+  for (const address of ["/where?q=done/42", "/artifacts?search=draft:+payments"]) {
+    await visit(address);
+    assert.deepEqual(await ids(), [], address);
+  }
 });
 
 test("each page says which rows it has, and leads back with the same filters and order", async () => {

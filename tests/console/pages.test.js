@@ -105,7 +105,7 @@ test("a search goes to what it finds, and an artifact with several pull requests
 
 test("filters offer what exists, and have an address", async () => {
   for (const [list, choice, search, button, rows] of [
-    ["artifacts", "blocked by security review", "ОПЛАТА", "Search", [NAMES[0]]],
+    ["artifacts", "blocked", "ОПЛАТА", "Search", [NAMES[0]]],
     ["packages", "ci/docs", "ACME/web", "Filter", ["manual"]],
   ]) {
     await tab.goto(`${eu.url}/console/${list}`);

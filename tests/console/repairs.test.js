@@ -61,7 +61,7 @@ test("an undone write is struck through, and counts neither as a stay nor as a p
   await isSound(tab);
 
   await node.repair("redo", { author: "job" });
-  await shows(tab, /by job redone \d+ \w+ ago by ops/, "#history");
+  await shows(tab, /by job earlier undone .* by ops redone \d+ \w+ ago by ops/, "#history");
   assert.equal(await tab.locator("#history s").count(), 0);
 });
 
