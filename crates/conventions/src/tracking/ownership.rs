@@ -40,7 +40,8 @@ pub struct Evidence {
     latest_time: UnixNanos,
     /// Whether its link or its mark has the owner and the name of this repository. Another host may have an unrelated one with those.
     has_same_name: bool,
-    has_same_link: bool,
+    /// `None` if the artifact or the run has no link.
+    has_same_link: Option<bool>,
     is_document: bool,
     news: News,
 }
@@ -73,12 +74,12 @@ pub fn ownership(
     let Some(winner) = stored.winner() else { return Ownership::Own };
     let news = || timeline.map_or(News::Change, |timeline| news(timeline, stored, line, links));
     let link = stored.tracked_link();
-    let has_same_link = link.zip(links).is_some_and(|(link, links)| links.could_give(link));
+    let has_same_link = link.zip(links).map(|(link, links)| links.could_give(link));
     let by_link = link.zip(remote).and_then(|(link, remote)| is_in_repository(link, remote));
     let own = remote.and_then(RemoteMark::of);
     let recorded = RemoteMark::recorded(stored);
     // With `--link`, a mirror can stand in for the repository that it links to.
-    let other_link = link.filter(|_| recorded.is_none() && !has_same_link);
+    let other_link = link.filter(|_| recorded.is_none() && has_same_link != Some(true));
     let standing = recorded.or_else(|| RemoteMark::of_link(other_link?)).filter(RemoteMark::has_address);
     let is_same = |standing| own.as_ref().is_some_and(|own| own.matches(standing));
     let has_same_name = standing.as_ref().is_some_and(is_same) && (other_link.is_none() || by_link != Some(false));
@@ -115,9 +116,10 @@ pub fn verdicts(all: &[Evidence], has: impl Fn(&str) -> bool, may_have_more: boo
     let changes_any = unnamed().any(|evidence| evidence.news != News::Nothing);
     let verdict = |evidence: &Evidence| {
         let is_newest = newest == Some(&evidence.latest);
-        let needs_proof = !evidence.has_same_name && (evidence.news != News::Nothing || (is_newest && changes_any));
+        let differs = evidence.news != News::Nothing || evidence.has_same_link == Some(false);
+        let needs_proof = !evidence.has_same_name && (differs || (is_newest && changes_any));
         let is_allowed = if needs_proof {
-            may_have_more && evidence.has_same_link
+            may_have_more && evidence.has_same_link == Some(true)
         } else {
             may_have_more || evidence.commits.iter().any(|digits| has(digits))
         };

@@ -122,6 +122,6 @@ mod tests {
         ] {
             assert!(RemoteMark::of_link(link).unwrap().matches(&RemoteMark::of(remote).unwrap()), "{link}");
         }
-        assert!(RemoteMark::of_link("https://acme.github.io/web/docs/1.md").is_none());
+        assert!(RemoteMark::of_link("https://acme.github.io/web/adr/1.md").is_none());
     }
 }

@@ -79,6 +79,7 @@ fn shallow_jobs_post_a_title_and_a_link_only_when_they_change() {
     assert_eq!(json!(counts), json!([[1, 1], [0, 0], [1, 0], [0, 1], [0, 0]]));
     let shown = get(&project, "a b");
     assert_eq!([&shown["title"], &shown["url"]], ["Jobs", "https://github.com/acme/web/blob/main/a%20b.md"]);
+    project.git(&["remote", "add", "origin", "git@github.com:acme/web.git"]);
     project.track_all(&["*.md", "--link", "https://git.example/web/{path}"]);
     assert_eq!(get(&project, "a b")["url"], "https://git.example/web/a%20b.md");
 }
