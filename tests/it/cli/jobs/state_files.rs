@@ -19,6 +19,8 @@ fn only_the_first_start_decides_about_existing_artifacts() {
     assert_eq!(folder.once(""), [""; 0]);
     set(&node, "new", "approved");
     assert_eq!(folder.once("--existing"), ["new"]);
+    let late = folder.run(&format!("{WATCH} --existing --once"));
+    assert!(late.answers.is_empty() && late.remarks.contains("use a new state file"), "{late:?}");
 }
 
 #[test]

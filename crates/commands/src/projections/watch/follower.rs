@@ -65,15 +65,15 @@ impl<'a> Follower<'a> {
         loop {
             let Err(failure) = self.follow().await else { return Ok(()) };
             self.job.reader.send_replace(None);
-            let mut next = "still trying";
-            if matches!(&failure, Failure::Request { error, .. } if has_gap(error)) {
+            let text = if matches!(&failure, Failure::Request { error, .. } if has_gap(error)) {
                 self.check_patience()?;
                 self.job.state.borrow_mut().advance(&[], None)?;
-                next = "continuing with the list of artifacts";
+                "plimsoll: the job's position is no longer valid, so it lists the selection again".to_owned()
             } else if self.arguments.once || failure.exit() != Exit::Transient {
                 return Err(failure);
-            }
-            let text = format!("plimsoll: {}; {next}", failure.summary());
+            } else {
+                format!("plimsoll: {}; still trying", failure.summary())
+            };
             if self.trouble.as_ref() != Some(&text) {
                 self.job.notices.remark_or(&failure.document(), || text.clone());
                 self.trouble = Some(text);
@@ -109,10 +109,10 @@ impl<'a> Follower<'a> {
             self.job.reader.send_replace(may_act.then(|| changes.reader().sticky()));
             if may_act {
                 self.trouble = None;
+                self.announce(&changes, &owner);
                 if self.arguments.once {
                     return Ok(());
                 }
-                self.announce(&changes, &owner);
             }
             sightings = self.gather(&mut changes).await?;
         }
@@ -206,9 +206,13 @@ impl<'a> Follower<'a> {
             return;
         }
         if self.arguments.existing && owner.started_at != NEVER {
-            self.job.notices.remark("plimsoll: warning: --existing has no effect, because this is not the first start");
+            let text =
+                "--existing counts only at the first start. To act on all selected artifacts, use a new state file";
+            self.job.notices.remark_or(&json!({"warning": {"detail": text}}), || format!("plimsoll: warning: {text}"));
         }
-        announce_position(changes, &self.job.notices);
+        if !self.arguments.once {
+            announce_position(changes, &self.job.notices);
+        }
     }
 }
 
