@@ -9,9 +9,9 @@ import { Cluster } from "./support/cluster.js";
 const SPECS = [
   ["specs/a", "In review", { title: "Zebra crossing", attributes: { owner: "ann", labels: ["api", "mail"] } }],
   ["specs/b", "in_review", { title: "apple pay", attributes: { owner: "ben", labels: ["api"] } }],
-  ["specs/c", "In review (second round)", { attributes: { owner: "chen", labels: ["mail"] } }],
+  ["specs/c", "In review", { attributes: { owner: "chen", labels: ["mail"] } }],
   ["specs/d", "Draft", { title: "Mango 10", attributes: { owner: "ann" } }],
-  ["specs/e", "Accepted", { title: "Mango 9, a draft" }],
+  ["specs/e", "Accepted (with changes)", { title: "Mango 9, a draft" }],
 ];
 const BUILD_STATUSES = ["done", "done", "failed", "running"];
 
@@ -119,7 +119,6 @@ test("a search finds a status, alone or beside other matches", async () => {
     "/where?q=in+review",
     "/where?q=In_Review",
     "/where?q=review",
-    "/where?q=in+review+(second+round)",
     "/artifacts?search=in+review",
   ]) {
     await visit(address);
@@ -132,6 +131,8 @@ test("a search finds a status, alone or beside other matches", async () => {
   assert.deepEqual(await ids(), specs("d"));
   await visit("/artifacts?prefix=builds/&search=in+review");
   await shows(tab, "No artifact has in review");
+  await visit("/where?q=accepted+with+changes");
+  assert.deepEqual(await ids(), specs("e"));
   for (const address of ["/where?q=done/42", "/artifacts?search=draft:+payments"]) {
     await visit(address);
     assert.deepEqual(await ids(), [], address);

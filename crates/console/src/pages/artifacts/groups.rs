@@ -57,7 +57,14 @@ impl NamedGroups {
             return Ok(Self::default());
         };
         let wanted = status_group(text);
-        let is_named = |item: &StatusGroup| wanted.split(' ').all(|word| item.group.split(' ').any(|own| own == word));
+        let is_named = |item: &StatusGroup| {
+            // `done/42` has the group `done` too, but whoever enters it does not mean all that are done.
+            if letters(text) == letters(&wanted) {
+                wanted.split(' ').all(|word| item.group.split(' ').any(|own| own == word))
+            } else {
+                item.spellings.iter().any(|spelling| letters(spelling) == letters(text))
+            }
+        };
         let mut named = Groups::read(api, &Selection { search: None, ..*selection }).await?.items;
         named.retain(is_named);
         // `accepted` does not mean `not accepted`.
@@ -98,6 +105,11 @@ impl NamedGroups {
     pub(in crate::pages) fn links_to_all(&self) -> Markup {
         self.links(&Selection::default())
     }
+}
+
+/// The letters and digits of a text, in lower case.
+fn letters(text: &str) -> String {
+    text.to_lowercase().chars().filter(|letter| letter.is_alphanumeric()).collect()
 }
 
 /// `shown` is the selection of the list below the tiles, if there is one.
