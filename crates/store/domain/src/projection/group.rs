@@ -18,6 +18,9 @@ const PREPOSITIONS: [&str; 6] = ["by", "in", "on", "since", "as", "with"];
 /// A number after these, as after [`PREPOSITIONS`], refers to something else: `Duplicate of 12`.
 const REFERRING: [&str; 4] = ["of", "to", "for", "until"];
 
+/// These say nothing without their number, so it is no remark even after punctuation: `SEV: 2`, `Stage (3)`.
+const LABELS: [&str; 9] = ["sev", "severity", "priority", "stage", "phase", "level", "step", "tier", "milestone"];
+
 /// A qualifier with one of these changes the meaning: `Implemented (partially)`.
 const PARTLY: [&str; 3] = ["partially", "partly", "partial"];
 
@@ -41,8 +44,14 @@ impl Part {
 
 /// The group of a status: its words and numbers in lower case, up to the first qualifier. If no word is left, it is the status itself.
 pub fn status_group(status: &str) -> String {
-    let parts = parts(&without_emoji_codes(after_arrow(status)).nfc().collect::<String>().to_lowercase());
-    let parts = &parts[parts.iter().take_while(|part| **part == Part::Punctuation).count()..];
+    let mut parts = parts(&without_emoji_codes(after_arrow(status)).nfc().collect::<String>().to_lowercase());
+    parts.drain(..parts.iter().take_while(|part| **part == Part::Punctuation).count());
+    if let [Part::Word(label), Part::Punctuation, Part::Word(number), ..] = &parts[..]
+        && LABELS.contains(&label.as_str())
+        && is_number(number)
+    {
+        parts.remove(1);
+    }
     let written = Vec::from_iter(parts.iter().map_while(Part::word));
     let mut words = Vec::from_iter(written.iter().map(|word| match *word {
         // The spelling of adr-tools.
@@ -51,7 +60,7 @@ pub fn status_group(status: &str) -> String {
     }));
     let is_end = |place: &usize| {
         let (before, rest) = words.split_at(*place);
-        begins_qualifier(before, rest) || (written[*place].starts_with('#') && ends_with_participle(before))
+        begins_qualifier(before, rest) || (written[*place].starts_with('#') && is_complete(before))
     };
     let end = (0..words.len()).find(is_end).unwrap_or(words.len());
     words.truncate(end);
@@ -81,12 +90,16 @@ fn begins_qualifier(before: &[&str], rest: &[&str]) -> bool {
         // `Rolled out to 10%` and `Step 1 of 3` refer to nothing.
         let is_amount = word.ends_with('%') || (*last == "of" && earlier.last().is_some_and(|word| is_number(word)));
         let is_reference = (PREPOSITIONS.contains(last) || REFERRING.contains(last)) && !is_amount;
-        return is_reference || (is_year(word) && ends_with_participle(before));
+        return is_reference || (is_year(word) && is_complete(before));
     }
     PREPOSITIONS.contains(&word) && (ends_with_participle(before) || begins_date(&rest[1..]))
 }
 
-/// Such a status is complete, so `Accepted 2024` has a year and `Fixed #12` a reference, unlike `Build 2024` and `Attempt #2`.
+/// Whether the words need no number. So `Accepted 2024` has a year and `Fixed #12` a reference, unlike `Build 2024` and `Attempt #2`.
+fn is_complete(words: &[&str]) -> bool {
+    ends_with_participle(words) || matches!(words, [.., "done" | "withdrawn"])
+}
+
 fn ends_with_participle(words: &[&str]) -> bool {
     words.last().is_some_and(|word| word.ends_with("ed"))
 }
@@ -189,6 +202,8 @@ mod tests {
     #[test]
     fn a_number_after_the_words_stays() {
         check("sev 1", &["SEV-1", "Sev 1", "sev_1", "Sev #1", "SEV-1 (db)", "Sev 1 2024-03-01", "Sev 1 since 2 May"]);
+        check("sev 2", &["SEV: 2", "Sev - 2", "Sev – 2", "Sev (2)", "**Sev:** 2, see 7"]);
+        check("stage", &["Stage: 2024-03-01", "Stage: unknown"]);
         check("stage 2", &["Stage 2.", "Stage 2 (May 2024)", "Stage 2, 2024-03-01", "Stage 2 - see 7"]);
         check("rollout 10%", &["Rollout 10%", "rollout 10 %"]);
         let statuses = "stage 2.7, stage 2a, sev 1 closed, step 1/3, step 1 of 3, review -1, review +1, build 2024, \
@@ -207,6 +222,7 @@ mod tests {
             check("done", &[&format!("Done {date}")]);
         }
         check("accepted", &["Accepted 2024"]);
+        check("done", &["Done 2024"]);
     }
 
     #[test]
