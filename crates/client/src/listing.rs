@@ -7,6 +7,9 @@ use crate::endpoint::push_query;
 use crate::error::{Cause, Error};
 use crate::projections::{PAGE_BYTES_MAX, PageQuery};
 
+/// Each artifact may have a group of its own, such as `build 1234`, which takes about 100 bytes.
+const ALL_GROUPS_BYTES_MAX: usize = 1 << 30;
+
 /// Which artifacts to list, and in which order. The default is all, by id.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -194,6 +197,16 @@ impl Client {
     /// The request was rejected, or the retries are exhausted.
     pub async fn status_groups(&self, query: &ListQuery) -> Result<StatusGroups, Error> {
         let path = query.path("/status-groups")?;
+        self.call_json(&self.positioned(Call { answer_bytes_max: ALL_GROUPS_BYTES_MAX, ..Call::get(path) })).await
+    }
+
+    /// The same for the 1,000 largest groups. The response also has the `total` of all artifacts that match, and the number of their groups.
+    ///
+    /// # Errors
+    /// The request was rejected, or the retries are exhausted.
+    pub async fn largest_status_groups(&self, query: &ListQuery) -> Result<StatusGroups, Error> {
+        let mut path = query.path("/status-groups")?;
+        push_query(&mut path, "limit", "1000");
         self.call_json(&self.positioned(large_read(path))).await
     }
 

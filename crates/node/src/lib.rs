@@ -34,7 +34,7 @@ mod routes;
 mod running_node;
 mod setup;
 mod tokens;
-mod typo;
+pub mod typo;
 
 pub use backup::restore;
 pub use cluster::members_file;

@@ -5,7 +5,7 @@ const LETTERS_MIN: usize = 3;
 
 /// Whether two different names are the same but for their punctuation, or for one missing, added, wrong or swapped character.
 /// Names in a series, such as `team1` and `team2` or `team-a` and `team-b`, differ on purpose.
-pub(crate) fn is_typo_of(written: &str, known: &str) -> bool {
+pub fn is_typo_of(written: &str, known: &str) -> bool {
     if stem_of_lettered(written).is_some_and(|stem| stem_of_lettered(known) == Some(stem)) {
         return false;
     }

@@ -69,6 +69,24 @@ fn an_unused_attribute_or_a_literal_filter_gets_only_a_warning() {
 }
 
 #[test]
+fn a_misspelled_group_or_a_repeated_attribute_gets_a_warning_with_what_was_meant() {
+    let (node, _data) = node();
+    fill(&node);
+    for (options, ids, meant) in [
+        ("--group done,opne", "a", "--group open"),
+        ("--except-group dnoe", "abc", "--except-group done"),
+        ("--attribute owner=bob --attribute owner=eve", "", "--any-attribute owner=bob --any-attribute owner=eve"),
+    ] {
+        assert_eq!(list(&node, options).0, ids);
+        for form in ["", " --count", " --count-by owner"] {
+            let remarks = list(&node, &format!("{options}{form}")).1.replace('\'', "");
+            assert!(remarks.contains(&format!("Did you mean {meant}?")), "{options}{form}: {remarks}");
+        }
+    }
+    assert_eq!(list(&node, "--group blocked"), (String::new(), String::new()));
+}
+
+#[test]
 fn incomplete_counts_are_refused() {
     // It answers as a node of the previous release does if it has too many artifacts.
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();

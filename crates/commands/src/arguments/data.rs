@@ -134,7 +134,7 @@ Examples:
     /// List artifacts with their statuses and titles
     ///
     /// The columns are the status, the time it was set, the id and the title. A terminal gets a header and the first 100 rows. A pipe or a
-    /// file gets all rows, without a header.
+    /// file gets all rows, without a header. Counts always have a header.
     #[command(after_help = "\
 Examples:
   $ plimsoll list --group 'in review' --sort since

@@ -23,7 +23,7 @@ pub(crate) struct FilterArguments {
     /// Only artifacts whose id, title or attribute values contain each word of this text, ignoring case.
     #[arg(long, value_name = "TEXT")]
     search: Option<String>,
-    /// Only artifacts that have had their status for longer than this, such as 2h or 90d, or since before this day or time.
+    /// Only artifacts that have had their status for longer than this, such as 30m, 2h or 90d, or since before this day or time.
     #[arg(long, value_name = "AGE", value_parser = Age::parse)]
     older_than: Option<Age>,
     /// Only artifacts that got their status less than this long ago, such as 2h or 90d, or after this day or time.

@@ -1,15 +1,17 @@
 //! `plimsoll list`.
 
 mod arguments;
+mod hints;
 mod one_pass;
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 
 use plimsoll_client::wire::http::v1::{AttributeValues, ProjectionPage, ProjectionSummary, StatusGroup, UnknownPast};
 use plimsoll_client::{Client, ListCondition, ListQuery, PageQuery};
 use plimsoll_domain::projection::{AttributeName, ListOrder, status_group};
 
 pub(crate) use self::arguments::ListArguments;
+use self::hints::hints;
 use self::one_pass::{ValueTally, sorted};
 use super::filters::print_warnings;
 use super::read::value_text;
@@ -42,10 +44,12 @@ async fn print_list(client: &Client, arguments: &ListArguments, printer: &mut Pr
     let (query, unsorted_query) = (arguments.sorted_query(), arguments.query());
     let unknown = RefCell::new(UnknownPast::default());
     let warnings = RefCell::new(Vec::new());
+    let is_empty = Cell::new(arguments.pages.page.is_none());
     let fetch_page = async |query: &ListQuery, page: &PageQuery| {
         let mut page = client.list(query, page).await.map_err(Failure::request("list the artifacts"))?;
         arguments.filters.fields.refuse_mistakes(&page.warnings)?;
         past::add_unknown(&mut unknown.borrow_mut(), page.unknown.as_ref());
+        is_empty.set(is_empty.get() && page.items.is_empty());
         warnings.borrow_mut().append(&mut page.warnings);
         // JSON joins the pages, and takes this field from the last one.
         page.unknown = Some(unknown.borrow().clone()).filter(|unknown| unknown.count > 0);
@@ -72,6 +76,7 @@ async fn print_list(client: &Client, arguments: &ListArguments, printer: &mut Pr
         .await?;
     past::check_known(&unknown.take(), arguments.allow_incomplete, printer)?;
     print_warnings(&warnings.take(), printer)?;
+    print_warnings(&hints(client, &query, is_empty.get()).await, printer)?;
     if let ([status], Format::Text) = (arguments.filters.fields.status.as_slice(), printer.format()) {
         printer.flush()?;
         name_other_spellings(client, arguments, status.as_str(), printer).await;
@@ -113,8 +118,8 @@ async fn name_other_spellings(client: &Client, arguments: &ListArguments, status
 }
 
 async fn count(client: &Client, arguments: &ListArguments, printer: &mut Printer) -> Result<(), Failure> {
-    let groups = client.status_groups(&arguments.query()).await;
-    let groups = groups.map_err(Failure::request("count the artifacts"))?;
+    let query = arguments.query();
+    let groups = client.status_groups(&query).await.map_err(Failure::request("count the artifacts"))?;
     arguments.filters.fields.refuse_mistakes(&groups.warnings)?;
     check_complete(groups.complete)?;
     let row = |item: &StatusGroup| [item.group.clone(), item.count.to_string(), to_the_second(&item.since)];
@@ -122,6 +127,7 @@ async fn count(client: &Client, arguments: &ListArguments, printer: &mut Printer
     printer.answer(&groups, || Lines::of(&table(rows)))?;
     past::check_known(&groups.unknown.unwrap_or_default(), arguments.allow_incomplete, printer)?;
     print_warnings(&groups.warnings, printer)?;
+    print_warnings(&hints(client, &query, groups.items.is_empty()).await, printer)?;
     // The counts come without staleness headers.
     staleness::warn_if_stale(client.freshness().await.unwrap_or_default(), printer)
 }
@@ -158,6 +164,7 @@ async fn count_by(
     }
     past::check_known(&values.unknown.unwrap_or_default(), arguments.allow_incomplete, printer)?;
     print_warnings(&values.warnings, printer)?;
+    print_warnings(&hints(client, &query, values.distinct + values.without_value == 0).await, printer)?;
     staleness::warn_if_stale(client.freshness().await.unwrap_or_default(), printer)
 }
 
