@@ -113,7 +113,8 @@ impl Report<'_> {
         if self.action.marks_unchanged(self.repair) {
             let writes = counted(self.repair.unchanged, "write");
             lines.extend([format!(
-                "{writes} that already look right get a mark too, because another region may have the opposite one."
+                "The {} also covers {writes} that needed no change here, in case another region has reversed that.",
+                self.action.verb()
             )]);
         }
         if remainders_max == 0 {
@@ -165,7 +166,8 @@ impl Report<'_> {
         if self.repair.none_selected && self.has_missed() {
             "No write matches."
         } else if self.action.has_text() && self.repair.remainders.is_empty() {
-            "No title, URL or attribute of a selected write still contains the text."
+            "No title, URL or attribute of a selected write still contains the text. If you have not erased it yet, check the file, and the \
+             tenant of your token."
         } else if self.action.has_text() {
             "No value with the text can be erased."
         } else if matches!(self.action, Action::Erase { .. }) {

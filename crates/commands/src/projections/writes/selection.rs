@@ -33,7 +33,7 @@ pub(super) struct Selection {
     /// Only writes to this artifact.
     #[arg(long, value_name = "ID", value_parser = |text: &str| ArtifactId::parse(text))]
     artifact: Option<ArtifactId>,
-    /// Only the transition with this id.
+    /// Only the transitions with this id. Limited tokens can use one id in several artifacts, so add --artifact for theirs.
     #[arg(long, value_name = "ID", value_parser = |text: &str| TransitionId::parse(text))]
     transition: Option<TransitionId>,
     /// Only deletions.
