@@ -259,7 +259,7 @@ impl Client {
         let shared = self.shared();
         let (at, mut attempts) = match call.only {
             Some(only) => (only, Attempts::begin_pinned()),
-            None => (shared.pool.pick().await, Attempts::begin()),
+            None => (self.first_endpoint(call).await, Attempts::begin()),
         };
         attempts.policy = call.retry;
         attempts.awaits_position = call.awaits_position;
@@ -279,6 +279,15 @@ impl Client {
                 Err(error) => return (route, Err(error)),
             }
         }
+    }
+
+    /// A sticky client reads where it has last posted. That need not be the preferred endpoint, which still serves reads if its disk is full.
+    async fn first_endpoint(&self, call: &Call) -> EndpointIndex {
+        let pool = &self.shared.pool;
+        let preferred = pool.pick().await;
+        let follows_posts = call.repeat == Repeat::Read && matches!(self.affinity, Affinity::Sticky);
+        let posted_at = follows_posts.then(|| self.shared.recent_writes().last_endpoint()).flatten();
+        posted_at.filter(|at| pool.is_up(*at)).unwrap_or(preferred)
     }
 
     /// Continues a series of requests at the node of the previous one, and updates `route`. Only a failure lets the request go to another

@@ -149,6 +149,10 @@ impl EndpointPool {
         self.shared.choice.borrow().round_trip(at)
     }
 
+    pub(crate) fn is_up(&self, at: EndpointIndex) -> bool {
+        self.shared.choice.borrow().is_up(at)
+    }
+
     /// All endpoints, the best to try first.
     pub(crate) fn order(&self) -> Vec<EndpointIndex> {
         self.shared.choice.borrow().order()
@@ -174,7 +178,7 @@ impl EndpointPool {
     /// Takes note that a request succeeded at an endpoint.
     pub(crate) fn succeeded(&self, at: EndpointIndex) {
         self.note_connection();
-        if !self.shared.choice.borrow().is_up(at) {
+        if !self.is_up(at) {
             self.shared.note(|choice| choice.succeeded(at, Instant::now()), || SwitchReason::Nearer);
         }
     }

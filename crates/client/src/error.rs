@@ -283,6 +283,7 @@ fn problem_outcome(problem: &Problem) -> Outcome {
             | Kind::MemberDisagrees
             | Kind::UpgradeNeeded
             | Kind::NoMajority
+            | Kind::DiskFull
             | Kind::QuotaExceeded,
         ) => Outcome::NotApplied,
         _ if problem.status < 500 => Outcome::NotApplied,
@@ -445,7 +446,7 @@ mod tests {
         assert_eq!(outcome(Kind::TransitionConflict), Outcome::NotApplied);
         assert_eq!(outcome(Kind::Internal), Outcome::Unknown);
         assert_eq!(outcome(Kind::StorageFailed), Outcome::Unknown);
-        assert_eq!(outcome(Kind::DiskFull), Outcome::Unknown);
+        assert_eq!(outcome(Kind::DiskFull), Outcome::NotApplied);
         assert_eq!(outcome(Kind::UnderReplicated), Outcome::Applied);
     }
 

@@ -92,6 +92,11 @@ impl RecentWrites {
         self.last = Some((at, node.cloned(), now));
     }
 
+    /// The endpoint that took the last write.
+    pub(crate) fn last_endpoint(&self) -> Option<EndpointIndex> {
+        self.last.as_ref().map(|(at, ..)| *at)
+    }
+
     /// The only node at an endpoint that can take a batch now: any other one behind a load balancer would need the
     /// [pause](Self::pause_before).
     pub(crate) fn node_for_batch(&self, at: EndpointIndex, now: Instant) -> Option<HeaderValue> {

@@ -40,6 +40,22 @@ fn a_managed_token_works_in_every_region_and_survives_a_reset_as_its_revocation_
 }
 
 #[test]
+fn commands_write_past_a_full_disk_and_report_what_the_other_node_has() {
+    let dev = Regions::start();
+    let [eu, us, _] = &dev.urls;
+    assert_eq!(dev.run(eu, &["set", "known", "old"]).code, 0);
+    dev.order("refuse eu 507");
+    let both = format!("{eu},{us}");
+    for id in ["known", "fresh"] {
+        assert_eq!(dev.run(&both, &["set", id, "new", "--url-order", "given"]).json()["status"], "new");
+    }
+    let refused = dev.run(eu, &["artifacts", "delete", "known"]);
+    assert!(refused.code == 3 && !refused.remarks.contains("may have been applied"), "{refused:?}");
+    assert_eq!(dev.run(&both, &["artifacts", "delete", "known", "--url-order", "given"]).code, 0);
+    assert_eq!(dev.send(us, "GET /projections/known", "").status, 404);
+}
+
+#[test]
 fn a_node_refuses_as_a_real_one_does_until_it_is_told_to_stop() {
     let dev = Regions::start();
     let [eu, us, _] = &dev.urls;
