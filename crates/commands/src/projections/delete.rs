@@ -88,7 +88,8 @@ async fn delete_by_id(
             Err(error)
                 if error.kind() == Some(Kind::NotProjected) && retired::is_deleted(client, artifact_id).await =>
             {
-                let hint = Some("It is deleted already. Any other artifacts were deleted now.".into());
+                let others = if artifact_ids.len() > 1 { " The other artifacts are deleted too." } else { "" };
+                let hint = Some(format!("It is deleted already.{others}").into());
                 deleted_before.get_or_insert_with(|| Failure::Request { tried, error: Box::new(error), hint });
             }
             Err(error) => {

@@ -73,6 +73,7 @@ fn a_typing_error_deletes_nothing_even_with_yes() {
         ("--except-group runing", 5, "--except-group runing excludes nothing"),
         ("--except-group running,fialed", 5, "--except-group fialed excludes nothing"),
         ("--except-status Running", 5, "--except-status Running excludes nothing"),
+        ("--except-status done", 5, r#"--except-status done does not exclude "builds-other/1""#),
         ("--group done --except-group running", 5, "excludes nothing"),
         ("--attribute owner!=eve", 5, "owner=eve"),
         ("--except-attribute owner=Bob --literal", 5, "Did you mean"),

@@ -132,6 +132,7 @@ impl ByFilter {
     async fn list(&self, selection: &Selection<'_>, printer: &mut Printer) -> Result<Listed, Failure> {
         let mut doubts = selection.warnings().await.map_err(Failure::request(TRIED))?;
         let listed = selection.list().await.map_err(Failure::request(TRIED))?;
+        doubts.extend_from_slice(&listed.near_misses);
         if !listed.artifacts.is_empty() {
             doubts.extend(selection.idle_exclusions().await.map_err(Failure::request(TRIED))?);
         }
@@ -209,7 +210,7 @@ impl Done {
     }
 }
 
-fn preview(Listed { artifacts, examples }: &Listed) -> Lines {
+fn preview(Listed { artifacts, examples, .. }: &Listed) -> Lines {
     let mut lines =
         Lines::from(format!("This would delete {}. For example:", counted(artifacts.len() as u64, "artifact")));
     lines.extend(examples.iter().map(|ProjectionSummary { artifact_id, status, since, .. }| {

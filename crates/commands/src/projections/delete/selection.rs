@@ -28,12 +28,23 @@ pub(super) struct Listed {
     pub(super) artifacts: Vec<ArtifactVersion>,
     /// The first few of them.
     pub(super) examples: Vec<ProjectionSummary>,
+    /// A sentence for each exclusion that misses one of them only because of upper and lower case.
+    pub(super) near_misses: Vec<String>,
 }
 
 impl Selection<'_> {
     pub(super) async fn list(&self) -> Result<Listed, Error> {
         let mut listed = Listed::default();
+        let mut exclusions = self.exclusions();
         self.visit(self.query.clone(), |item| {
+            let missed = exclusions.extract_if(.., |exclusion| exclusion.leaves_out(&item, is_same_ignoring_case));
+            listed.near_misses.extend(missed.map(|exclusion| {
+                format!(
+                    "{} does not exclude {:?}, where it is spelled differently.",
+                    exclusion.to_option(),
+                    item.artifact_id
+                )
+            }));
             if listed.examples.len() < EXAMPLES_MAX {
                 listed.examples.push(item.clone());
             }
@@ -60,17 +71,21 @@ impl Selection<'_> {
 
     /// A sentence for each exclusion that leaves out none of the artifacts which the filters select without any exclusion.
     pub(super) async fn idle_exclusions(&self) -> Result<Vec<String>, Error> {
-        let mut idle = Vec::from_iter(self.query.conditions.iter().filter_map(Exclusion::of));
+        let mut idle = self.exclusions();
         if !idle.is_empty() {
             let mut wider = self.query.clone();
             wider.conditions.retain(|condition| Exclusion::of(condition).is_none());
             self.visit(wider, |item| {
-                idle.retain(|exclusion| !exclusion.leaves_out(&item));
+                idle.retain(|exclusion| !exclusion.leaves_out(&item, |found, given| found == given));
                 if idle.is_empty() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
             })
             .await?;
         }
         Ok(idle.iter().map(|exclusion| format!("{} excludes nothing.", exclusion.to_option())).collect())
+    }
+
+    fn exclusions(&self) -> Vec<Exclusion<'_>> {
+        self.query.conditions.iter().filter_map(Exclusion::of).collect()
     }
 
     fn prefixes(&self) -> Vec<&str> {
@@ -100,6 +115,10 @@ impl Selection<'_> {
     }
 }
 
+fn is_same_ignoring_case(found: &str, given: &str) -> bool {
+    found.to_lowercase() == given.to_lowercase()
+}
+
 /// A filter that selects more if it is mistyped.
 enum Exclusion<'a> {
     Status(&'a str),
@@ -119,15 +138,15 @@ impl<'a> Exclusion<'a> {
         }
     }
 
-    fn leaves_out(&self, item: &ProjectionSummary) -> bool {
+    fn leaves_out(&self, item: &ProjectionSummary, is_same: fn(&str, &str) -> bool) -> bool {
         let values_of = |name: &str| match item.attributes.get(name) {
             Some(Value::Array(items)) => items.as_slice(),
             single => single.map(std::slice::from_ref).unwrap_or_default(),
         };
         match *self {
-            Self::Status(status) => item.status == status,
+            Self::Status(status) => is_same(&item.status, status),
             Self::Group(group) => item.group == status_group(group),
-            Self::Value { name, value } => values_of(name).iter().any(|found| value_text(found) == value),
+            Self::Value { name, value } => values_of(name).iter().any(|found| is_same(&value_text(found), value)),
             Self::Attribute(name) => !values_of(name).is_empty(),
         }
     }
