@@ -95,20 +95,21 @@ impl<'a> Run<'a> {
         self.repository.timelines.all_ids()
     }
 
-    /// Refuses to write to the documents of another repository.
+    /// Refuses to write to the documents of another repository. A forced run names them instead.
     async fn check_ownership(&mut self) -> Result<(), Failure> {
-        if self.arguments.force {
-            return Ok(());
-        }
         // Only their hidden transitions name commits.
         let undeleted = self.all_ids().into_iter().filter(|id| self.stored[*id].is_undeleted()).collect();
         self.read_retirements(undeleted).await?;
-        self.findings = foreign::find(self.repository, &self.stored).await;
-        let foreign = &self.findings.foreign;
-        let mut taken = self.timelines().iter().filter_map(|timeline| foreign.get_key_value(&timeline.artifact));
+        let findings = foreign::find(self.repository, &self.stored).await;
+        let mut taken = self.timelines().iter().filter_map(|one| findings.foreign.get_key_value(&one.artifact));
+        if self.arguments.force {
+            self.report.taken_over(&taken.map(|(id, _)| id).collect::<Vec<_>>());
+            return Ok(());
+        }
         if let Some((id, sign)) = taken.next() {
             return Err(foreign::refusal(id, sign, taken.count()));
         }
+        self.findings = findings;
         self.forget_foreign();
         Ok(())
     }

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use plimsoll_tests::cli::{Run, run};
 
-use super::project::{Project, START_S};
+use super::project::{Project, START_S, remarks};
 
 /// A first repository that has posted `a.md`, and a second one with a later `a.md` of its own. `remotes` has the URL of each.
 fn two(remotes: &[&str]) -> (Project, Project) {
@@ -130,7 +130,9 @@ fn a_renamed_repository_or_a_fork_takes_over_with_one_forced_run() {
     project.git(&["remote", "set-url", "origin", "https://github.com/acme/shop"]);
     assert_refused(&project.track(&["*.md"]));
     assert_refused(&project.track(&["gone.md"]));
-    project.track_all(&["*.md", "--force"]);
+    for options in [&["*.md", "--force", "--dry-run"][..], &["*.md", "--force"]] {
+        assert_eq!(remarks(&project.track(options), "taken_over", "artifact_ids"), [r#"["a","gone"]"#]);
+    }
     project.track_all(&["*.md"]);
     assert_eq!(project.statuses(), ["a=final", "gone=removed"]);
     // A mirror may link to the original.

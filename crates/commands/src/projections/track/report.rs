@@ -161,6 +161,14 @@ impl<'a> Report<'a> {
         }
     }
 
+    pub(super) fn taken_over(&mut self, ids: &[&String]) {
+        let Some((first, others)) = ids.split_first() else { return };
+        self.printer.remark_or(&json!({"kind": "taken_over", "artifact_ids": ids}), || {
+            let others = if others.is_empty() { String::new() } else { format!(" (and {} more)", others.len()) };
+            format!("--force takes over {first:?}{others}, which seems to be from another repository.")
+        });
+    }
+
     /// Names artifacts that are no documents.
     pub(super) fn leftovers(&mut self, ids: &[&String]) {
         if ids.is_empty() {
@@ -362,7 +370,10 @@ impl<'a> Report<'a> {
             self.difference(difference);
         }
         if differences.iter().any(|difference| matches!(difference.cause, Cause::OtherHistory(_))) {
-            self.printer.remark("If this checkout is old, the store is right. After a force push, add --force.");
+            self.printer.remark(
+                "If this checkout is old, the store is right. After a force push, add --force. \
+                If another repository has taken over these ids, give each its own --prefix.",
+            );
         }
         let mut value = json!(totals);
         value["dry_run"] = self.arguments.dry_run.into();
