@@ -98,6 +98,30 @@ fn undo_and_erase_name_the_copies_that_a_move_has_made() {
 }
 
 #[test]
+fn a_repeated_erasure_still_names_the_copy_of_a_title_that_was_set_before_a_move() {
+    let project = Project::new();
+    let command = |line: &str| run(&project.node.url, &Vec::from_iter(line.split(' ')));
+    project.commit(&[("a.md", "draft"), ("other.md", "review")]);
+    project.track_all(&["*.md"]);
+    // Between the two commits, so the copies get a later time than their originals.
+    for name in ["a", "other"] {
+        assert_eq!(command(&format!("set {name} --title of-{name} --at 2020-01-01T00:00:30Z")).code, 0);
+    }
+    project.git(&["mv", "a.md", "b.md"]);
+    project.git(&["mv", "other.md", "another.md"]);
+    project.commit(&[]);
+    project.track(&["*.md"]);
+    assert_eq!(["b", "another"].map(|id| command(&format!("get {id}")).json()["title"].clone()), ["of-a", "of-other"]);
+    let erase = || command("artifacts erase --artifact a --field title --yes");
+    for done in [erase(), erase()] {
+        let remainders = done.lines()[0]["remainders"].as_array().unwrap().clone();
+        assert_eq!((done.code, remainders.len(), &remainders[0]["artifact_id"]), (6, 1, &json!("b")), "{done:?}");
+    }
+    repair(&project, "erase --artifact b --field title");
+    assert_eq!(erase().code, 0);
+}
+
+#[test]
 fn track_does_not_advise_a_redo_of_purged_transitions() {
     let project = Project::with_arguments(&["--retention-s", "2"]);
     let command = |line: &str| run(&project.node.url, &Vec::from_iter(line.split(' ')));

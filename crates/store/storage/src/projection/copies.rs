@@ -9,7 +9,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use plimsoll_domain::command_ids;
 use plimsoll_domain::id::{ArtifactId, Status, TenantId};
-use plimsoll_domain::projection::{Erasure, Fact, Field, Metadata, REMOVED, Repair, Selection, Transition};
+use plimsoll_domain::projection::{
+    AttributeValue, Erasure, Fact, Field, MOVED_TO, Metadata, REMOVED, Repair, Selection, Transition,
+};
 
 use crate::engine::Direction;
 use crate::error::ReadError;
@@ -76,7 +78,7 @@ impl Projections {
         Copies { by_clue, are_former_names, .. }: &mut Copies,
     ) -> Result<BTreeMap<Name, ArtifactId>, ReadError> {
         let mut left = BTreeMap::new();
-        let mut read = BTreeMap::new();
+        let (mut read, mut new_names) = (BTreeMap::new(), BTreeMap::new());
         for original in selected.iter().map(Logged::fact).filter(|_| !by_clue.is_empty()) {
             let Some(transition) = original.transition().filter(|of| !command_ids::is_of_track(of.id.as_str())) else {
                 continue;
@@ -88,12 +90,17 @@ impl Projections {
             if names.is_empty() || !self.is_former_name(tenant, &transition.artifact, are_former_names).await? {
                 continue;
             }
+            let former = &transition.artifact;
+            if original.amendments.erased().next().is_some() && !new_names.contains_key(former) {
+                new_names.insert(former, retry_if_moved(|| self.new_names_of(tenant, former)).await?);
+            }
             for name in names {
+                let is_new_name = new_names.get(former).is_some_and(|names| names.contains(name.0.as_str()));
                 let copy = match read.entry(name) {
                     Entry::Occupied(known) => known.into_mut(),
                     Entry::Vacant(place) => place.insert(self.present_copy(tenant, repair, name)?),
                 };
-                if copy.as_ref().is_some_and(|copy| keeps_value_of(copy, original, repair)) {
+                if copy.as_ref().is_some_and(|copy| keeps_value_of(copy, original, repair, is_new_name)) {
                     left.insert(name.clone(), transition.artifact.clone());
                 }
                 tokio::task::coop::consume_budget().await;
@@ -162,6 +169,22 @@ impl Projections {
         }
         Ok(is_tracked)
     }
+
+    /// The artifacts to which `track` says that a document has moved.
+    async fn new_names_of(&self, tenant: &TenantId, artifact: &ArtifactId) -> Result<BTreeSet<String>, ReadError> {
+        let head = self.head(tenant, artifact)?.unwrap_or_default();
+        let mut walk = Walk::new(self, (tenant, artifact, &head), (Between::default(), Direction::Forward), |_| true);
+        let mut names = BTreeSet::new();
+        for _ in 0..SEARCHED_MAX {
+            let Some(fact) = walk.next().await? else { break };
+            for (name, value) in fact.transition().iter().flat_map(|transition| &transition.metadata.attributes) {
+                if let (MOVED_TO, Some(AttributeValue::Text(new_name))) = (name.as_str(), value) {
+                    names.insert(new_name.to_string());
+                }
+            }
+        }
+        Ok(names)
+    }
 }
 
 /// Before release 0.2.0, the copy of a ref repeats the status of its own artifact.
@@ -179,13 +202,14 @@ fn clues_in(transition: &Transition, status: Option<&Status>) -> Vec<Clue> {
     clues
 }
 
-fn keeps_value_of(copy: &Fact, original: &Fact, repair: &Repair) -> bool {
+/// `is_new_name` says that the original's document has moved to the copy's artifact.
+fn keeps_value_of(copy: &Fact, original: &Fact, repair: &Repair, is_new_name: bool) -> bool {
     let Some((copied, own)) = copy.transition().zip(original.transition()) else { return false };
     if copy.first < original.first || copied.artifact == own.artifact {
         return false;
     }
     if let Repair::Erase(erasure) = repair {
-        return keeps_erased_value_of(copy, original, erasure);
+        return keeps_erased_value_of(copy, original, erasure, is_new_name);
     }
     let has_ref = copied.refs().iter().any(|copied| {
         own.refs().iter().any(|own| match (&copied.resolution, &own.resolution) {
@@ -200,12 +224,15 @@ fn keeps_value_of(copy: &Fact, original: &Fact, repair: &Repair) -> bool {
     has_ref || (has_value && copy.place().time() >= original.place().time())
 }
 
-fn keeps_erased_value_of(copy: &Fact, original: &Fact, erasure: &Erasure) -> bool {
+fn keeps_erased_value_of(copy: &Fact, original: &Fact, erasure: &Erasure, is_new_name: bool) -> bool {
     let Some((copied, own)) = copy.transition().zip(original.transition()) else { return false };
     let (time, time_of_original) = (copy.place().time(), original.place().time());
-    // If the erasure is repeated, the original has no value left to compare. Then the time or the text has to tell.
+    // If the erasure is repeated, the original has no value left to compare. Then the time, the text or the move has to tell.
     let needs_no_value = time == time_of_original || erasure.containing.is_some();
-    let was_erased = |field: &Field| needs_no_value && original.amendments.erased().any(|(erased, _)| erased == field);
+    let was_erased = |field: &Field| {
+        let mut erasures = original.amendments.erased().filter(|(erased, _)| *erased == field);
+        erasures.any(|(_, erased_by)| needs_no_value || (is_new_name && copy.first < erased_by.stamp))
+    };
     let is_kept = |field: &Field| have_same(field, &copied.metadata, &own.metadata) || was_erased(field);
     time >= time_of_original && erasure.fields_of(copy).iter().any(is_kept)
 }
