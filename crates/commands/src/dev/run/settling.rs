@@ -50,7 +50,7 @@ pub(super) async fn wait(running: &[(&str, Refusal)]) -> Result<Vec<ClusterStatu
         let full = nodes.iter().zip(&refusals).filter(|(_, refusal)| **refusal == Refusal::DiskFull);
         let full = Vec::from_iter(full.map(|(node, _)| node.region.as_str()));
         let mut found = nodes.iter().find_map(|node| obstacle(node, &full, &nodes, &first, waited));
-        if found.is_none() {
+        if found.is_none() && nodes.iter().all(|node| node.state() == NodeState::Ready) {
             found = untold_readers(&clients, &refusals, &nodes).await;
         }
         let Some(obstacle) = found else {
@@ -115,7 +115,8 @@ fn obstacle(
     waited: Waited,
 ) -> Option<String> {
     let name = &node.region;
-    if node.state() != NodeState::Ready {
+    // A node that starts with a full disk cannot catch up.
+    if node.state() != NodeState::Ready && !full.contains(&name.as_str()) {
         return Some(format!("{name} is not ready, but {}", node.state));
     }
     if node.members.len() + 1 < REGIONS.len() {
@@ -132,8 +133,8 @@ fn obstacle(
         if !member.connected {
             return Some(format!("{name} is not connected to {}", member.region));
         }
-        // A full disk stores nothing of the others.
-        if full.contains(&name.as_str()) {
+        // A full disk stores nothing of the others, and a node that is not ready may send nothing.
+        if full.contains(&name.as_str()) || other.state() != NodeState::Ready {
             continue;
         }
         let is_current = member.lag_ms.is_some_and(|lag| Duration::from_millis(lag) <= waited.in_all);
