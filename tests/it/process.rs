@@ -127,7 +127,7 @@ fn with_only_projections_all_other_routes_answer_503_and_name_the_flag() {
     assert_eq!(node.get("/projections").status, 200);
 }
 
-const SERVED_WITH_ONLY_PROJECTIONS: [&str; 19] = [
+const SERVED_WITH_ONLY_PROJECTIONS: [&str; 20] = [
     "writes",
     "whoami",
     "tokens",
