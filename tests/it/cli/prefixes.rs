@@ -126,6 +126,33 @@ fn a_team_deletes_and_repairs_its_own_part_and_sees_no_other_in_the_reports() {
     assert_eq!(run(&node.url, &["list", "--all"]).lines().len(), 4);
 }
 
+#[test]
+fn a_token_that_reads_and_posts_undeletes_its_own_part_but_cannot_delete_or_undo() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("plimsoll.toml");
+    let token = |name: &str, scopes: &str| {
+        format!(
+            "[[tokens]]\ntenant = 'acme'\nsecret = '{name}'\nname = '{name}'\nwrite_prefixes = ['web/']\nscopes = [{scopes}]\n"
+        )
+    };
+    let tokens = token("team", "'projections:read', 'projections:write'") + &token("blind", "'projections:write'");
+    fs::write(&file, format!("[[tokens]]\ntenant = 'acme'\nsecret = '{TOKEN}'\n{tokens}")).unwrap();
+    let start = Start::on(&folder.path().join("data")).without_tokens().arguments(&["--config", text(&file)]);
+    let node = start.start().unwrap();
+    for artifact in ["api/a", "web/a", "web/b"] {
+        assert_eq!(node.post(&transition(artifact, artifact, "done", &[])).status, 201);
+        assert_eq!(run(&node.url, &["artifacts", "delete", artifact]).code, 0);
+    }
+    let code = |token: &str, line: &str| run_as(token, &node.url, &format!("artifacts {line}")).code;
+    assert_eq!(code("blind", "undelete web/a"), 2);
+    assert_eq!(code("team", "undelete web/a"), 0);
+    assert_eq!(code("team", "undelete --since 1h"), 0);
+    for line in ["undelete api/a", "delete web/a", "undo --prefix web/ --yes"] {
+        assert_eq!(code("team", line), 2, "{line}");
+    }
+    assert_eq!(run(&node.url, &["list", "--all"]).lines().len(), 2);
+}
+
 /// Without `PLIMSOLL_TEST_OLD_BINARY`, it checks that the scope works at another member and after restarts.
 #[test]
 fn the_previous_release_grants_nothing_for_the_scope_to_repair() {

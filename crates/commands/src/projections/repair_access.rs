@@ -17,10 +17,20 @@ pub(super) async fn catch_up(client: &Client, prefix: Option<&str>) -> Result<Re
     client.undo(&nothing).await
 }
 
-/// The artifacts that a token can delete and restore. It may be able to read more.
+/// The artifacts that a token can delete. It may be able to read more.
 pub(super) fn repairable(rights: &Rights) -> Prefixes {
-    if rights.repair_prefixes.iter().any(String::is_empty) || rights.scopes.iter().any(|scope| scope == "write") {
+    if rights.scopes.iter().any(|scope| scope == "write") { Prefixes::ALL } else { prefixes(&rights.repair_prefixes) }
+}
+
+/// The artifacts that a token can restore. If there are none, it gives all, so that the node says why it refuses them.
+pub(super) fn restorable(rights: &Rights) -> Prefixes {
+    let within = repairable(rights).union(&prefixes(&rights.write_prefixes));
+    if within.is_empty() { Prefixes::ALL } else { within }
+}
+
+fn prefixes(texts: &[String]) -> Prefixes {
+    if texts.iter().any(String::is_empty) {
         return Prefixes::ALL;
     }
-    Prefixes::of(rights.repair_prefixes.iter().filter_map(|prefix| ArtifactId::parse(prefix.as_str()).ok()))
+    Prefixes::of(texts.iter().filter_map(|prefix| ArtifactId::parse(prefix.as_str()).ok()))
 }

@@ -7,11 +7,11 @@ use std::collections::BTreeSet;
 use futures_util::{StreamExt as _, stream};
 use plimsoll_client::wire::http::v1::{Retirement, UndeleteOutcome, UndeleteRequest, Undeleted, UndoRequest};
 use plimsoll_client::wire::problem::Kind;
-use plimsoll_client::{Client, Error, Repair, UnixNanos};
+use plimsoll_client::{Client, Repair, UnixNanos};
 use serde_json::{Value, json};
 
 use super::arguments::UndeleteArguments;
-use super::repair_access::{catch_up, repairable};
+use super::repair_access::{catch_up, restorable};
 use super::retired::{PAGE_ITEMS, command_for, redo_advice, when_and_who};
 use super::staleness;
 use super::times::exact_text;
@@ -28,7 +28,7 @@ pub(crate) async fn undelete(
     arguments: &UndeleteArguments,
     printer: &mut Printer,
 ) -> Result<(), Failure> {
-    let deletions = look_for_deletions(client, arguments).await.map_err(Failure::request("look for deletions"))?;
+    let deletions = look_for_deletions(client, arguments).await?;
     let targets = match arguments.since {
         Some(since) => retired_since(client, since, arguments.author.as_deref()).await?,
         None => arguments.artifact_ids.iter().cloned().collect(),
@@ -75,8 +75,8 @@ pub(crate) async fn undelete(
             )
         });
     }
-    check_current(client, &deletions, printer).await?;
-    if arguments.since.is_some() && deletions.none_selected {
+    check_current(client, deletions.as_ref(), printer).await?;
+    if arguments.since.is_some() && deletions.is_some_and(|deletions| deletions.none_selected) {
         let detail =
             "no deletion matches the options. Check them against `plimsoll artifacts log --deletions`".to_owned();
         return Err(Failure::Missing { detail });
@@ -89,19 +89,36 @@ pub(crate) async fn undelete(
 }
 
 /// A dry run of an undo, before which the node fetches the writes of the other members. With `--since`, it also checks the options.
-async fn look_for_deletions(client: &Client, arguments: &UndeleteArguments) -> Result<Repair, Error> {
-    let Some(since) = arguments.since else { return catch_up(client, None).await };
-    let mut request = UndoRequest::default();
-    request.selection.since = Some(since.to_text());
-    request.selection.author.clone_from(&arguments.author);
-    request.selection.shared_author = arguments.shared_author;
-    request.selection.deletions = true;
-    request.dry_run = true;
-    client.undo(&request).await
+///
+/// `None` if the token cannot undo. It may still be able to undelete.
+async fn look_for_deletions(client: &Client, arguments: &UndeleteArguments) -> Result<Option<Repair>, Failure> {
+    let looked = match arguments.since {
+        None => catch_up(client, None).await,
+        Some(since) => {
+            let mut request = UndoRequest::default();
+            request.selection.since = Some(since.to_text());
+            request.selection.author.clone_from(&arguments.author);
+            request.selection.shared_author = arguments.shared_author;
+            request.selection.deletions = true;
+            request.dry_run = true;
+            client.undo(&request).await
+        }
+    };
+    match looked {
+        Err(error) if error.kind() == Some(Kind::Forbidden) => Ok(None),
+        looked => looked.map(Some).map_err(Failure::request("look for deletions")),
+    }
 }
 
 /// Another region may have deleted any of the artifacts, even one that is restored here.
-async fn check_current(client: &Client, deletions: &Repair, printer: &mut Printer) -> Result<(), Failure> {
+async fn check_current(client: &Client, deletions: Option<&Repair>, printer: &mut Printer) -> Result<(), Failure> {
+    let Some(deletions) = deletions else {
+        return staleness::fail_if_stale(
+            client.freshness().await.unwrap_or_default(),
+            "a deletion may be missing",
+            printer,
+        );
+    };
     if deletions.current {
         return Ok(());
     }
@@ -118,7 +135,7 @@ async fn retired_since(client: &Client, since: UnixNanos, author: Option<&str>) 
         async |query: &_| client.retirements(Some(&since), author, query).await.map(|page| (page.items, page.next));
     let retirements = all_items(Some(PAGE_ITEMS), fetch).await;
     let retirements = retirements.map_err(Failure::request("list the deleted artifacts"))?;
-    let within = repairable(&client.rights().await.map_err(Failure::request("list the deleted artifacts"))?);
+    let within = restorable(&client.rights().await.map_err(Failure::request("list the deleted artifacts"))?);
     Ok(retirements.into_iter().map(|retirement| retirement.artifact_id).filter(|id| within.covers(id)).collect())
 }
 

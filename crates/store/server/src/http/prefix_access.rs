@@ -104,6 +104,13 @@ impl From<Grant> for Repairer {
 }
 
 impl Repairer {
+    /// A token that can read an artifact and post to it could restore it by hand, so it needs no further scope to undelete it.
+    pub(crate) fn for_undelete(grant: Grant, artifact: &ArtifactId) -> Self {
+        let by_hand = if grant.readable().covers(artifact.as_str()) { grant.writable() } else { Prefixes::of([]) };
+        let repairable = grant.repairable().union(&by_hand);
+        Self { repairable, ..Self::from(grant) }
+    }
+
     /// The same for an erasure. That needs the scope `admin`, which has no prefixes.
     pub(crate) fn for_erasure(self) -> Self {
         Self { repairable: Prefixes::ALL, ..self }

@@ -82,6 +82,10 @@ impl ProjectionPlane {
         self.authorize_write(headers, Need::REPAIR_PROJECTIONS).map(Repairer::from)
     }
 
+    pub(super) fn authorize_undelete(&self, headers: &HeaderMap) -> Result<Grant, ApiError> {
+        self.authorize_write(headers, Need::CHANGE_PROJECTIONS)
+    }
+
     pub(super) fn authorize_erasure(&self, headers: &HeaderMap) -> Result<Repairer, ApiError> {
         self.authorize_write(headers, Scope::Admin.into()).map(|grant| Repairer::from(grant).for_erasure())
     }

@@ -27,7 +27,7 @@ problems! {
 /// Bring back a deleted artifact
 ///
 /// Undoes the deletions since its last status, so it has its values, refs, age and history again. An artifact that has a status stays as it
-/// is, so a retry is safe. It needs the scope `write` or `projections:repair`.
+/// is, so a retry is safe. It needs the scope `write` or `projections:repair`, or the right to read the artifact and to post to it.
 #[utoipa::path(
     post,
     path = "/projections/{artifact_id}/undelete",
@@ -49,8 +49,9 @@ pub(super) async fn undelete_projection(
     request: Request,
 ) -> Result<Response, ApiError> {
     let (head, body) = request.into_parts();
-    let repairer = plane.authorize_repair(&head.headers)?;
+    let grant = plane.authorize_undelete(&head.headers)?;
     let ArtifactPath { artifact_id: artifact } = path(&head)?;
+    let repairer = Repairer::for_undelete(grant, &artifact);
     repairer.check(&artifact)?;
     let may_read = repairer.can_read(&artifact);
     let Repairer { tenant, author, .. } = repairer;
