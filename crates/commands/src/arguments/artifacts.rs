@@ -114,7 +114,7 @@ Examples:
     Writes(WritesCommand),
     /// Keep a copy of all statuses in a SQLite file
     ///
-    /// The file contains a table of artifacts and a table of refs. They are updated until you stop the command, and the next run resumes
+    /// The file contains tables of artifacts, attributes and refs. They are updated until you stop the command, and the next run resumes
     /// from there. Rows of deleted artifacts and refs remain, with NULL as their status or kind, so that tools that copy rows see the
     /// change.
     #[command(after_help = "\
