@@ -74,6 +74,8 @@ fn waiting_request(path: &str, position: &str, end_of_log: &str) -> (String, Str
             (format!("{QUEUE}/take"), json!({"worker": "w", "lease": "0123456789abcdef"}).to_string())
         }
         "/projections/cursors" => (at_position, json!({"artifact_ids": ["spec"]}).to_string()),
+        "/status-groups" | "/attribute-names" => (at_position, String::new()),
+        "/attribute-values" => (at_position + "&name=owner", String::new()),
         _ if path.starts_with("/projections") => (at_position, String::new()),
         _ if path.starts_with("/projection") => (at_position + "&artifact_id=spec", String::new()),
         _ => panic!("{path} can wait: add a request for it here"),
@@ -104,7 +106,9 @@ fn every_route_that_waits_or_streams_ends_when_its_token_is_revoked() {
     with_ledger.start();
     until("the queue exists", || with_ledger.node().get(QUEUE).status == 200);
     let nodes = [&lagging, &with_ledger].map(|machine| (machine, machine.create_token("leaked")));
-    let node_for = |path: &str| if path.starts_with("/projection") { &nodes[0] } else { &nodes[1] };
+    let is_of_store =
+        |path: &str| ["/projection", "/status-groups", "/attribute-"].iter().any(|start| path.starts_with(start));
+    let node_for = |path: &str| if is_of_store(path) { &nodes[0] } else { &nodes[1] };
     let end_of_log = with_ledger.node().get("/writes/feed").json()["position"].as_str().unwrap().to_owned();
 
     let waiting = Vec::from_iter(operations(can_wait).into_iter().map(|(method, path)| {
