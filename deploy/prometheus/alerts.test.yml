@@ -20,7 +20,10 @@ tests:
           - exp_labels: {severity: warning, job: plimsoll, instance: eu, tenant: acme, repository: acme/web}
             exp_annotations:
               summary: "eu cannot read the repository acme/web of acme: where misses new commits and tags"
-              section: docs/operate/troubleshooting.md#plimsollrepositoryunreadable
+              description: >-
+                Run `plimsoll repositories` at this node to see the error. Check that the node has git, a valid git_token_file, the
+                server's SSH host key, and free disk space. You can replace the token without a restart.
+              section: docs/operate/troubleshooting.md#alerts
       - alertname: PlimsollRepositoryUnreadable
         eval_time: 16m
 
@@ -40,7 +43,9 @@ tests:
           - exp_labels: {severity: warning, job: open}
             exp_annotations:
               summary: "The job open scrapes without a token for metrics, so some alerts cannot fire"
-              section: docs/operate/troubleshooting.md#plimsollserieshidden
+              description: >-
+                The alerts on quotas, repositories, queues, sources and issuers need a token with the scope metrics.
+              section: docs/operate/monitoring.md#create-a-token-for-prometheus
 
   - name: a backlog alerts after a quarter of an hour, until it is handed on
     interval: 1m
@@ -56,7 +61,10 @@ tests:
           - exp_labels: {severity: warning, job: plimsoll, instance: eu}
             exp_annotations:
               summary: "eu cannot hand on its backlog: other nodes miss these reports"
-              section: docs/operate/troubleshooting.md#plimsollbacklogwaits
+              description: >-
+                `plimsoll status` at this node shows why. Restore the quorum, or finish the upgrade. Keep the node's data directory,
+                which holds the only copy.
+              section: docs/operate/ledger.md#voters-and-quorum
       - alertname: PlimsollBacklogWaits
         eval_time: 21m
 
@@ -74,7 +82,10 @@ tests:
           - exp_labels: {severity: warning, job: plimsoll, instance: eu}
             exp_annotations:
               summary: "eu has 400 reports in its backlog, and may soon refuse more"
-              section: docs/operate/troubleshooting.md#plimsollbackloglarge
+              description: >-
+                Restore the quorum, or finish the upgrade. The node rejects a tenant's forge webhooks at 500 waiting reports, and its
+                deploy jobs at 1,000. The alert counts all tenants together.
+              section: docs/operate/ledger.md#voters-and-quorum
       - alertname: PlimsollBacklogLarge
         eval_time: 11m
 
@@ -92,7 +103,10 @@ tests:
           - exp_labels: {severity: warning, job: plimsoll, instance: eu}
             exp_annotations:
               summary: "The ledger has refused a report that eu had accepted"
-              section: docs/operate/troubleshooting.md#plimsollbacklogrefused
+              description: >-
+                The report's package may have been deleted. This node logs every refusal, and `plimsoll status` shows your tenant's
+                latest. Check what the environment is running, and report it with `plimsoll deployed`.
+              section: docs/operate/troubleshooting.md#alerts
       - alertname: PlimsollBacklogRefused
         eval_time: 70m
 
@@ -114,7 +128,7 @@ tests:
           - exp_labels: {severity: warning, job: plimsoll, tenant: acme, kind: version_url, source: production}
             exp_annotations:
               summary: "The version_url of production of acme fails: answers or announcements may be out of date"
-              section: docs/operate/troubleshooting.md#plimsollsourcefailing
+              section: docs/operate/troubleshooting.md#a-source-fails
       - alertname: PlimsollSourceFailing
         eval_time: 21m
 
@@ -136,7 +150,10 @@ tests:
           - exp_labels: {severity: warning, job: plimsoll, tenant: acme, environment: production}
             exp_annotations:
               summary: "A change that was merged over a week ago waits for production of acme"
-              section: docs/operate/troubleshooting.md#plimsollchangewaits
+              description: >-
+                `plimsoll compare ENVIRONMENT` lists the change first. Deploy it, or check that deployments are still being reported.
+                Delete unused environments, and raise the threshold if you release less often.
+              section: docs/operate/troubleshooting.md#alerts
       - alertname: PlimsollChangeWaits
         eval_time: 85m
 
@@ -154,7 +171,10 @@ tests:
           - exp_labels: {severity: critical, job: plimsoll, instance: eu, product: repositories}
             exp_annotations:
               summary: "A task of repositories has panicked on eu. Posts and cursors go on"
-              section: docs/operate/troubleshooting.md#plimsollproductfails
+              description: >-
+                Please report this bug with the `a thread panicked` log lines. If it recurs, remove the repository, queue or other
+                configuration entry named in the log, or turn the ledger off.
+              section: docs/operate/ledger.md#turn-the-ledger-on-or-off
       - alertname: PlimsollProductFails
         eval_time: 20m
 
@@ -182,7 +202,9 @@ tests:
           - exp_labels: {severity: warning, job: plimsoll, instance: us}
             exp_annotations:
               summary: "50% of the responses of us are 5xx"
-              section: docs/operate/troubleshooting.md#plimsollservererrors
+              description: >-
+                The log shows the route and status of the failed requests. /readyz explains a 503.
+              section: docs/operate/troubleshooting.md#alerts
 
   - name: files that stay short of copies raise one alert for the cluster, and a replacement raises none
     interval: 1m
@@ -200,7 +222,11 @@ tests:
           - exp_labels: {severity: warning, job: plimsoll}
             exp_annotations:
               summary: 80 files of packages have too few copies on living members
-              section: docs/operate/troubleshooting.md#plimsollfilesshortofcopies
+              description: >-
+                Do not stop another node. If fewer members run than blob_copies says, start or replace the dead ones. If you have made
+                the cluster smaller on purpose, forget them. Otherwise a member cannot fetch its copies, so check the free disk space of
+                each. If no member has a file any more, push its package again.
+              section: docs/operate/cluster.md#replace-a-dead-node
 
   - name: a damaged node raises one alert, and silences none of another node
     interval: 1m

@@ -1,4 +1,4 @@
-# Alerts for Prometheus. `section` is the part of the manual that says what to do.
+# Alerts for Prometheus. To learn what to do, read the `description` of an alert, and the `section` of the manual that it names.
 #
 # Scrape every 30 seconds or more often. Limits that follow from settings are those of deploy/example: change both.
 # alertmanager.yml mutes the warnings that follow from a node that is down.
@@ -44,7 +44,11 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} does not answer: start it. If it runs, check the network to it"
-          section: docs/operate/troubleshooting.md#plimsollnodedown
+          description: >-
+            Run `plimsoll status` on another member. If the node is connected there, read the error on Prometheus's Targets page,
+            and check port 7171, the certificate and the token. If its machine or disk is lost, replace it. If it was removed,
+            remove it from Prometheus's targets.
+          section: docs/operate/cluster.md#replace-a-dead-node
 
       - alert: PlimsollUnheard
         expr: plimsoll_unheard_seconds > 0 unless on (job, instance) plimsoll:misses_only_down_nodes
@@ -53,7 +57,9 @@ groups:
           severity: critical
         annotations:
           summary: "No other member receives the writes of {{ $labels.instance }}"
-          section: docs/operate/troubleshooting.md#plimsollunheard
+          description: >-
+            The node will send its writes when it reconnects.
+          section: docs/operate/troubleshooting.md#members-do-not-connect
 
       # The duration lets a neighbour restart. The second line is for a neighbour that keeps stalling and recovering.
       - alert: PlimsollAnsweringAlone
@@ -65,7 +71,11 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} acknowledges writes with one copy, because no other member of its region confirms them in time"
-          section: docs/operate/troubleshooting.md#plimsollansweringalone
+          description: >-
+            If the node's disk fails now, its last writes are lost. Run `plimsoll status` on it. Start a neighbour that is missing,
+            or forget one that is gone for good. A neighbour that runs needs more than 100 ms to confirm a write, so check its disk
+            and the network. If it is far away, give it a region of its own.
+          section: docs/operate/cluster.md#replace-a-dead-node
 
       - alert: PlimsollRegionsMissing
         expr: plimsoll_regions_missing > 0 unless on (job, instance) plimsoll:misses_only_down_nodes
@@ -74,7 +84,9 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} receives nothing from {{ $value }} other regions: start their nodes. If they run, check port 7172"
-          section: docs/operate/troubleshooting.md#plimsollregionsmissing
+          description: >-
+            `plimsoll status` on this node lists the missing members.
+          section: docs/operate/troubleshooting.md#members-do-not-connect
 
       # The duration lets a rolling change pass. The second line is for a member that is not scraped.
       - alert: PlimsollSettingDiffers
@@ -86,7 +98,9 @@ groups:
           severity: warning
         annotations:
           summary: "{{ or $labels.instance $labels.member }} differs from other members in {{ $labels.setting }}, or has failed to reload that setting"
-          section: docs/operate/troubleshooting.md#plimsollsettingdiffers
+          description: >-
+            The alert names the members with the least common value, which may be the correct one during a rollout.
+          section: docs/operate/troubleshooting.md#settings-differ
 
   - name: plimsoll
     rules:
@@ -100,7 +114,9 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $value | humanizePercentage }} of the responses of {{ $labels.instance }} are 5xx"
-          section: docs/operate/troubleshooting.md#plimsollservererrors
+          description: >-
+            The log shows the route and status of the failed requests. /readyz explains a 503.
+          section: docs/operate/troubleshooting.md#alerts
 
       - alert: PlimsollCursorSlow
         expr: >-
@@ -111,7 +127,9 @@ groups:
           severity: warning
         annotations:
           summary: "1% of the requests for a cursor take more than {{ $value | humanizeDuration }} on {{ $labels.instance }}"
-          section: docs/operate/troubleshooting.md#plimsollcursorslow
+          description: >-
+            Raise cache_mib, and check for other disk and CPU load.
+          section: docs/operate/troubleshooting.md#alerts
 
       # connections_max
       - alert: PlimsollConnectionsNearBound
@@ -121,7 +139,9 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} has {{ $value }} open connections: beyond connections_max it answers only probes"
-          section: docs/operate/troubleshooting.md#plimsollconnectionsnearbound
+          description: >-
+            Send clients to other nodes, or raise connections_max.
+          section: docs/operate/troubleshooting.md#alerts
 
       - alert: PlimsollWritesRefused
         expr: >-
@@ -132,7 +152,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} refuses writes: {{ $labels.problem }}"
-          section: docs/operate/troubleshooting.md#plimsollwritesrefused
+          section: docs/operate/troubleshooting.md#writes-are-refused
 
       - alert: PlimsollWriteQueueLong
         expr: plimsoll_write_queue_requests > 1000
@@ -141,7 +161,9 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $value }} writes wait for the disk of {{ $labels.instance }}: it is too slow"
-          section: docs/operate/troubleshooting.md#plimsollwritequeuelong
+          description: >-
+            Reduce other disk load, or use a faster disk. Writes fail with 503 once the queue is full.
+          section: docs/operate/troubleshooting.md#alerts
 
       - alert: PlimsollDurableStandsStill
         expr: changes(plimsoll_durable_sequence[2m]) == 0 and plimsoll_write_queue_requests > 0
@@ -150,7 +172,7 @@ groups:
           severity: critical
         annotations:
           summary: "Writes wait on {{ $labels.instance }}, and none reaches the disk"
-          section: docs/operate/troubleshooting.md#plimsolldurablestandsstill
+          section: docs/operate/troubleshooting.md#the-disk-fails
 
       - alert: PlimsollStoreFailed
         expr: plimsoll_store_failed == 1 unless on (job, instance) plimsoll_data_damaged == 1
@@ -159,7 +181,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} refuses writes because its disk fails: its log has the cause"
-          section: docs/operate/troubleshooting.md#plimsollstorefailed
+          section: docs/operate/troubleshooting.md#the-disk-fails
 
       # The alerts for its consequences are silent meanwhile.
       - alert: PlimsollDataDamaged
@@ -169,7 +191,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} has found damage in its data: check its disk, and repair it"
-          section: docs/operate/troubleshooting.md#plimsolldatadamaged
+          section: docs/operate/troubleshooting.md#damaged-data
 
       # reserve_mib
       - alert: PlimsollDiskNearlyFull
@@ -180,7 +202,7 @@ groups:
           severity: critical
         annotations:
           summary: "The disk of {{ $labels.instance }} will be full within a day if the store grows as it did"
-          section: docs/operate/troubleshooting.md#plimsolldisknearlyfull
+          section: docs/operate/troubleshooting.md#the-disk-is-full
 
       # tenant_transitions_max
       - alert: PlimsollTenantTransitionsNearQuota
@@ -190,7 +212,10 @@ groups:
           severity: warning
         annotations:
           summary: "The tenant {{ $labels.tenant }} has {{ $value }} transitions on {{ $labels.instance }}, near its quota"
-          section: docs/operate/troubleshooting.md#plimsolltenanttransitionsnearquota
+          description: >-
+            Raise tenant_transitions_max, or undo the writes of a faulty job, which frees their share at once. Deleting artifacts
+            frees nothing until they are purged, and nothing at all if they get a status again.
+          section: docs/operate/repair.md#a-job-overwrote-statuses
 
       # tenant_bytes_max_mib
       - alert: PlimsollTenantBytesNearQuota
@@ -200,7 +225,9 @@ groups:
           severity: warning
         annotations:
           summary: "The tenant {{ $labels.tenant }} has {{ $value | humanize1024 }}B of transitions on {{ $labels.instance }}, near its quota"
-          section: docs/operate/troubleshooting.md#plimsolltenantbytesnearquota
+          description: >-
+            Raise tenant_bytes_max_mib. Deleting artifacts frees nothing until they are purged.
+          section: docs/operate/troubleshooting.md#alerts
 
       - alert: PlimsollWaitersNearBound
         expr: plimsoll_waiters > 0.8 * 10000
@@ -209,7 +236,9 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $value }} requests wait for a change on {{ $labels.instance }}, near the limit"
-          section: docs/operate/troubleshooting.md#plimsollwaitersnearbound
+          description: >-
+            The limit is fixed, so send clients to other nodes.
+          section: docs/operate/troubleshooting.md#alerts
 
       - alert: PlimsollEventStreamsNearBound
         expr: plimsoll_event_streams - plimsoll_change_feeds > 0.8 * 1024 or plimsoll_change_feeds > 0.95 * plimsoll_tenant_change_feeds_max
@@ -218,7 +247,10 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $value }} event streams are open on {{ $labels.instance }}, near the limit"
-          section: docs/operate/troubleshooting.md#plimsolleventstreamsnearbound
+          description: >-
+            If plimsoll_change_feeds is near plimsoll_tenant_change_feeds_max, raise connections_max and the limit of open files.
+            The limit of the other streams is fixed, so send their clients to other nodes. Each open console page uses one of those.
+          section: docs/operate/troubleshooting.md#alerts
 
       - alert: PlimsollBackupOld
         expr: count by (job) (plimsoll_backup_age_seconds) unless count by (job) (plimsoll_backup_age_seconds < 26 * 3600)
@@ -227,7 +259,10 @@ groups:
           severity: warning
         annotations:
           summary: "No node of {{ $labels.job }} has been backed up for over a day"
-          section: docs/operate/troubleshooting.md#plimsollbackupold
+          description: >-
+            Schedule backups, or read the last backup's log. The backup may have been refused because its node lacks writes. If you
+            use snapshots instead, remove this alert.
+          section: docs/operate/backup.md#on-a-schedule
 
       - alert: PlimsollConflicts
         expr: increase(plimsoll_conflicts_total[1h]) > 0
@@ -236,7 +271,10 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} found conflicting writes (rule {{ $labels.rule }}): plimsoll artifacts explain shows them"
-          section: docs/operate/troubleshooting.md#plimsollconflicts
+          description: >-
+            Two nodes resolved a ref differently, or accepted different transitions with the same id. All members choose the same
+            winner. To see the losing write, run `plimsoll artifacts explain ARTIFACT` with the tenant's token.
+          section: docs/operate/troubleshooting.md#alerts
 
   - name: plimsoll-cluster
     rules:
@@ -247,7 +285,9 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} is not ready: plimsoll status shows its state"
-          section: docs/operate/troubleshooting.md#plimsollnotready
+          description: >-
+            Look up the state in docs/reference/health.md#states-of-a-node.
+          section: docs/operate/troubleshooting.md#alerts
 
       - alert: PlimsollClockFenced
         expr: plimsoll_clock_fenced == 1
@@ -256,7 +296,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} refuses writes because its clock is wrong"
-          section: docs/operate/troubleshooting.md#plimsollclockfenced
+          section: docs/operate/troubleshooting.md#the-clock-is-wrong
 
       - alert: PlimsollClockStepped
         expr: plimsoll_clock_step_seconds != 0
@@ -265,7 +305,10 @@ groups:
           severity: warning
         annotations:
           summary: "The wall clock of {{ $labels.instance }} was stepped by {{ $value }} s, and the node has not followed"
-          section: docs/operate/troubleshooting.md#plimsollclockstepped
+          description: >-
+            If the new time is wrong, correct it before you restart the node. If it is right, correct the other members' clocks too,
+            and start or remove any stopped members. A node restarted meanwhile rejects posts until the others adopt the new time.
+          section: docs/operate/troubleshooting.md#the-clock-is-wrong
 
       - alert: PlimsollStampsAhead
         expr: plimsoll_stamps_ahead_seconds > 60
@@ -274,7 +317,9 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} has timestamps from a clock that was ahead, and refuses what it would put in the wrong order"
-          section: docs/operate/troubleshooting.md#plimsollstampsahead
+          description: >-
+            Wait until the timestamps have passed, or correct them with a restore.
+          section: docs/operate/troubleshooting.md#the-clock-was-far-ahead
 
       # It waits longer than PlimsollNodeDown, which inhibits it.
       - alert: PlimsollStale
@@ -284,7 +329,9 @@ groups:
           severity: warning
         annotations:
           summary: "Reads on {{ $labels.instance }} may be {{ $value | humanizeDuration }} old"
-          section: docs/operate/troubleshooting.md#plimsollstale
+          description: >-
+            A member is down or slow, so reads may miss its writes. Start or remove it.
+          section: docs/operate/cluster.md#replace-a-dead-node
 
       # NaN is the one value that is not itself.
       - alert: PlimsollStalenessUnknown
@@ -294,7 +341,9 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} has not reached some member since it started"
-          section: docs/operate/troubleshooting.md#plimsollstalenessunknown
+          description: >-
+            Start or remove that member.
+          section: docs/operate/cluster.md#replace-a-dead-node
 
       - alert: PlimsollCertificateEnds
         expr: plimsoll_certificate_end_timestamp_seconds - time() < 14 * 86400
@@ -303,7 +352,9 @@ groups:
           severity: critical
         annotations:
           summary: "A certificate of {{ $labels.instance }}, in tls or https_cert, expires in {{ $value | humanizeDuration }}"
-          section: docs/operate/troubleshooting.md#plimsollcertificateends
+          description: >-
+            The log shows whether to renew the certificate for clients (https_cert) or for peers (tls).
+          section: docs/operate/tokens-and-tls.md#renew-certificates
 
       - alert: PlimsollFactsRefused
         expr: increase(plimsoll_peer_refused_facts_total[2m]) > 0
@@ -312,7 +363,9 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} cannot apply changes of a member: plimsoll status shows why"
-          section: docs/operate/troubleshooting.md#plimsollfactsrefused
+          description: >-
+            Nothing is lost. Check `plimsoll status` for a wrong clock on either node, or a full disk on this one.
+          section: docs/operate/troubleshooting.md#alerts
 
       - alert: PlimsollConnectionsCut
         expr: increase(plimsoll_peer_connections_made_total[10m]) > 0
@@ -321,7 +374,9 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} connects to members again and again: something between them cuts connections"
-          section: docs/operate/troubleshooting.md#plimsollconnectionscut
+          description: >-
+            Find the firewall or proxy that drops connections between members.
+          section: docs/operate/troubleshooting.md#alerts
 
       - alert: PlimsollCallersRefused
         expr: increase(plimsoll_peer_callers_refused_total[5m]) > 0
@@ -330,7 +385,9 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} refuses connections to its peer port: its log has the addresses"
-          section: docs/operate/troubleshooting.md#plimsollcallersrefused
+          description: >-
+            Reconfigure or stop the rejected peer.
+          section: docs/operate/troubleshooting.md#members-do-not-connect
 
       # A new member and a restored backup do this, too, while they catch up.
       - alert: PlimsollRepairs
@@ -340,7 +397,9 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} keeps finding changes that it had not received"
-          section: docs/operate/troubleshooting.md#plimsollrepairs
+          description: >-
+            This is normal after a restore, or when a member joins. Otherwise, read the log.
+          section: docs/operate/troubleshooting.md#alerts
 
       - alert: PlimsollMemberDisconnected
         expr: plimsoll_member_connected == 0
@@ -349,7 +408,9 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} is not connected to {{ $labels.member }} in {{ $labels.region }}"
-          section: docs/operate/troubleshooting.md#plimsollmemberdisconnected
+          description: >-
+            Start or remove the member. If it is running, `plimsoll status` shows why it does not connect.
+          section: docs/operate/troubleshooting.md#members-do-not-connect
 
       - alert: PlimsollMemberLagGrows
         expr: deriv(plimsoll_member_lag_changes[5m]) > 0 and plimsoll_member_lag_changes > 0
@@ -358,7 +419,9 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} falls behind {{ $labels.member }} in {{ $labels.region }}"
-          section: docs/operate/troubleshooting.md#plimsollmemberlaggrows
+          description: >-
+            The member writes faster than this node can replicate. Check the network and this node's disk.
+          section: docs/operate/troubleshooting.md#alerts
 
       # It waits longer than PlimsollNodeDown, which inhibits it.
       - alert: PlimsollMemberLag
@@ -368,7 +431,9 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} is {{ $value | humanizeDuration }} behind {{ $labels.member }} in {{ $labels.region }}"
-          section: docs/operate/troubleshooting.md#plimsollmemberlag
+          description: >-
+            The member writes faster than this node can replicate. Check the network and this node's disk.
+          section: docs/operate/troubleshooting.md#alerts
 
       # max_drift_ms
       - alert: PlimsollMemberClockOff
@@ -378,7 +443,7 @@ groups:
           severity: warning
         annotations:
           summary: "The clock of {{ $labels.member }} in {{ $labels.region }} differs by {{ $value }} s from that of {{ $labels.instance }}"
-          section: docs/operate/troubleshooting.md#plimsollmemberclockoff
+          section: docs/operate/troubleshooting.md#the-clock-is-wrong
 
       - alert: PlimsollDamagedFiles
         expr: increase(plimsoll_damaged_files_total[1d]) > 0
@@ -387,7 +452,7 @@ groups:
           severity: warning
         annotations:
           summary: "The disk of {{ $labels.instance }} has damaged files of packages"
-          section: docs/operate/troubleshooting.md#plimsolldamagedfiles
+          section: docs/operate/ledger.md#damaged-files
 
       # A new node needs some minutes to fetch its files.
       - alert: PlimsollFilesShortOfCopies
@@ -397,7 +462,11 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $value }} files of packages have too few copies on living members"
-          section: docs/operate/troubleshooting.md#plimsollfilesshortofcopies
+          description: >-
+            Do not stop another node. If fewer members run than blob_copies says, start or replace the dead ones. If you have made
+            the cluster smaller on purpose, forget them. Otherwise a member cannot fetch its copies, so check the free disk space of
+            each. If no member has a file any more, push its package again.
+          section: docs/operate/cluster.md#replace-a-dead-node
 
       - alert: PlimsollProductFails
         expr: increase(plimsoll_product_failures_total[10m]) > 0
@@ -406,7 +475,10 @@ groups:
           severity: critical
         annotations:
           summary: "A task of {{ $labels.product }} has panicked on {{ $labels.instance }}. Posts and cursors go on"
-          section: docs/operate/troubleshooting.md#plimsollproductfails
+          description: >-
+            Please report this bug with the `a thread panicked` log lines. If it recurs, remove the repository, queue or other
+            configuration entry named in the log, or turn the ledger off.
+          section: docs/operate/ledger.md#turn-the-ledger-on-or-off
 
       - alert: PlimsollIssuerUnreachable
         expr: plimsoll_issuer_failing == 1
@@ -415,7 +487,10 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} cannot fetch the keys of {{ $labels.issuer }}, and would miss a rotation"
-          section: docs/operate/troubleshooting.md#plimsollissuerunreachable
+          description: >-
+            The node rejects tokens signed with keys that it has not cached. `plimsoll status` shows the cause. Check the network,
+            ca_file and token_file.
+          section: docs/operate/short-lived-tokens.md#keys
 
       # The alerts on tenants, issuers and webhooks depend on these series.
       - alert: PlimsollSeriesHidden
@@ -425,7 +500,9 @@ groups:
           severity: warning
         annotations:
           summary: "The job {{ $labels.job }} scrapes without a token for metrics, so some alerts cannot fire"
-          section: docs/operate/troubleshooting.md#plimsollserieshidden
+          description: >-
+            The alerts on quotas, repositories, queues, sources and issuers need a token with the scope metrics.
+          section: docs/operate/monitoring.md#create-a-token-for-prometheus
 
       - alert: PlimsollLogLinesLost
         expr: increase(plimsoll_log_lines_lost_total[10m]) > 0
@@ -434,7 +511,9 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} drops lines of its log: the program that reads it is too slow"
-          section: docs/operate/troubleshooting.md#plimsollloglineslost
+          description: >-
+            Repair your log collector, which is slow or hanging.
+          section: docs/operate/troubleshooting.md#alerts
 
       - alert: PlimsollLedgerNoMajority
         expr: plimsoll_ledger_state{state="no_majority"} == 1
@@ -443,7 +522,10 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} reaches no quorum: the ledger can only be read there"
-          section: docs/operate/troubleshooting.md#plimsollledgernomajority
+          description: >-
+            Start the missing voters, or recover the ledger. If all voters are running, check their disks. Syncs that take over
+            three seconds can trigger elections and block writes.
+          section: docs/operate/ledger.md#recover-the-ledger
 
       - alert: PlimsollLedgerClosed
         expr: >-
@@ -454,7 +536,9 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} does not serve the ledger: {{ $labels.state }}"
-          section: docs/operate/troubleshooting.md#plimsollledgerclosed
+          description: >-
+            The node serves only statuses. Look up the state in docs/reference/health.md#states-of-the-ledger.
+          section: docs/operate/troubleshooting.md#alerts
 
       - alert: PlimsollGithubTokenRefused
         expr: increase(plimsoll_github_requests_total{outcome="refused"}[30m]) > 0
@@ -463,7 +547,7 @@ groups:
           severity: warning
         annotations:
           summary: "GitHub refuses a token of {{ $labels.instance }}: states of pull requests come late, or not at all"
-          section: docs/operate/troubleshooting.md#plimsollgithubtokenrefused
+          section: docs/operate/troubleshooting.md#github
 
       - alert: PlimsollGithubUnheard
         expr: >-
@@ -474,7 +558,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} gets no answer from GitHub: states of pull requests come late, or not at all"
-          section: docs/operate/troubleshooting.md#plimsollgithubunheard
+          section: docs/operate/troubleshooting.md#github
 
       - alert: PlimsollLedgerTwice
         expr: plimsoll_ledger_others == 1
@@ -483,7 +567,7 @@ groups:
           severity: critical
         annotations:
           summary: "Split-brain: {{ $labels.instance }} has another ledger than a member of its cluster"
-          section: docs/operate/troubleshooting.md#plimsollledgertwice
+          section: docs/operate/ledger.md#two-ledgers
 
       # Each node fetches for itself, so each has its own alert.
       - alert: PlimsollRepositoryUnreadable
@@ -493,7 +577,10 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} cannot read the repository {{ $labels.repository }} of {{ $labels.tenant }}: where misses new commits and tags"
-          section: docs/operate/troubleshooting.md#plimsollrepositoryunreadable
+          description: >-
+            Run `plimsoll repositories` at this node to see the error. Check that the node has git, a valid git_token_file, the
+            server's SSH host key, and free disk space. You can replace the token without a restart.
+          section: docs/operate/troubleshooting.md#alerts
 
       - alert: PlimsollBacklogWaits
         expr: plimsoll_backlog_age_seconds > 600
@@ -502,7 +589,10 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} cannot hand on its backlog: other nodes miss these reports"
-          section: docs/operate/troubleshooting.md#plimsollbacklogwaits
+          description: >-
+            `plimsoll status` at this node shows why. Restore the quorum, or finish the upgrade. Keep the node's data directory,
+            which holds the only copy.
+          section: docs/operate/ledger.md#voters-and-quorum
 
       # Reports of forges are refused from 500 of one tenant on, and all others from 1,000.
       - alert: PlimsollBacklogLarge
@@ -512,7 +602,10 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} has {{ $value }} reports in its backlog, and may soon refuse more"
-          section: docs/operate/troubleshooting.md#plimsollbackloglarge
+          description: >-
+            Restore the quorum, or finish the upgrade. The node rejects a tenant's forge webhooks at 500 waiting reports, and its
+            deploy jobs at 1,000. The alert counts all tenants together.
+          section: docs/operate/ledger.md#voters-and-quorum
 
       - alert: PlimsollBacklogRefused
         expr: increase(plimsoll_backlog_refusals_total[1h]) > 0
@@ -521,7 +614,10 @@ groups:
           severity: warning
         annotations:
           summary: "The ledger has refused a report that {{ $labels.instance }} had accepted"
-          section: docs/operate/troubleshooting.md#plimsollbacklogrefused
+          description: >-
+            The report's package may have been deleted. This node logs every refusal, and `plimsoll status` shows your tenant's
+            latest. Check what the environment is running, and report it with `plimsoll deployed`.
+          section: docs/operate/troubleshooting.md#alerts
 
       # Only the leader polls, and it can change. Webhooks are left out: anybody can send one with a wrong signature.
       - alert: PlimsollSourceFailing
@@ -531,7 +627,7 @@ groups:
           severity: warning
         annotations:
           summary: "The {{ $labels.kind }} of {{ $labels.source }} of {{ $labels.tenant }} fails: answers or announcements may be out of date"
-          section: docs/operate/troubleshooting.md#plimsollsourcefailing
+          section: docs/operate/troubleshooting.md#a-source-fails
 
       # Every node reports every environment. The median makes one alert of them, and ignores a node that is out of date.
       - alert: PlimsollChangeWaits
@@ -541,7 +637,10 @@ groups:
           severity: warning
         annotations:
           summary: "A change that was merged over a week ago waits for {{ $labels.environment }} of {{ $labels.tenant }}"
-          section: docs/operate/troubleshooting.md#plimsollchangewaits
+          description: >-
+            `plimsoll compare ENVIRONMENT` lists the change first. Deploy it, or check that deployments are still being reported.
+            Delete unused environments, and raise the threshold if you release less often.
+          section: docs/operate/troubleshooting.md#alerts
 
       # Every node reports every queue. The median makes one alert of them, and ignores a node that is out of date.
       - alert: PlimsollValidationHeadWaits
@@ -551,7 +650,10 @@ groups:
           severity: warning
         annotations:
           summary: "The head of {{ $labels.queue }} of {{ $labels.tenant }} waits though a slot is free"
-          section: docs/operate/troubleshooting.md#plimsollvalidationheadwaits
+          description: >-
+            Run `plimsoll validation why`, and start a worker or check the workers' output. With GitHub Actions, read the leader's
+            log. If no build was requested, run `plimsoll validation ingest`.
+          section: docs/operate/troubleshooting.md#alerts
 
       - alert: PlimsollValidationHeadGivenUp
         expr: quantile by (job, tenant, queue) (0.5, plimsoll_validation_head_given_up) == 1
@@ -560,7 +662,10 @@ groups:
           severity: warning
         annotations:
           summary: "The head of {{ $labels.queue }} of {{ $labels.tenant }} gets no verdict: its builds do not start, or are lost"
-          section: docs/operate/troubleshooting.md#plimsollvalidationheadgivenup
+          description: >-
+            Run `plimsoll validation why`, and repair the workers or the workflow. Polls and ingests retry after a back-off of up to
+            an hour. An ingest with force_full retries immediately.
+          section: docs/operate/troubleshooting.md#alerts
 
       - alert: PlimsollValidationBranchUnreadable
         expr: quantile by (job, tenant, queue) (0.5, plimsoll_validation_branch_unreadable) == 1
@@ -569,7 +674,9 @@ groups:
           severity: warning
         annotations:
           summary: "The branch of {{ $labels.queue }} of {{ $labels.tenant }} cannot be read: new commits are not validated"
-          section: docs/operate/troubleshooting.md#plimsollvalidationbranchunreadable
+          description: >-
+            `plimsoll validation status` shows the error. Check that the branch exists, and that the leader can read the repository.
+          section: docs/operate/troubleshooting.md#alerts
 
       - alert: PlimsollValidationPromotionFailing
         expr: quantile by (job, tenant, queue) (0.5, plimsoll_validation_promotion_failing) == 1
@@ -578,7 +685,10 @@ groups:
           severity: warning
         annotations:
           summary: "The promoted ref of {{ $labels.queue }} of {{ $labels.tenant }} does not follow the last green commit"
-          section: docs/operate/troubleshooting.md#plimsollvalidationpromotionfailing
+          description: >-
+            `plimsoll validation status` shows the error. The token or SSH key needs write access, and the ref's protection rules
+            must allow the push. Validation and retries continue.
+          section: docs/operate/troubleshooting.md#alerts
 
       - alert: PlimsollValidationWebhookFailing
         expr: sum by (job, webhook) (increase(plimsoll_validation_webhook_deliveries_total{outcome="failed"}[5m])) > 0
@@ -587,7 +697,10 @@ groups:
           severity: warning
         annotations:
           summary: "The webhook {{ $labels.webhook }} does not accept events"
-          section: docs/operate/troubleshooting.md#plimsollvalidationwebhookfailing
+          description: >-
+            The leader logs `cannot deliver a webhook event` with the cause. Repair the receiver, or correct url or secret_file.
+            Each event is retried for an hour, which delays the queue's later events but not its builds.
+          section: docs/operate/troubleshooting.md#alerts
 
       - alert: PlimsollValidationWebhookDropped
         expr: sum by (job, webhook) (increase(plimsoll_validation_webhook_deliveries_total{outcome="dropped"}[1h])) > 0
@@ -596,4 +709,7 @@ groups:
           severity: warning
         annotations:
           summary: "The webhook {{ $labels.webhook }} has missed events"
-          section: docs/operate/troubleshooting.md#plimsollvalidationwebhookdropped
+          description: >-
+            Delivery failed for an hour, or too many events were waiting. They are not resent, so the receiver must catch up with
+            GET /validation/queues.
+          section: docs/operate/troubleshooting.md#alerts

@@ -62,8 +62,9 @@ def test_the_package_gives_a_node_that_serves_and_can_be_backed_up(machine, pack
     assert "complete -c plimsoll" in machine.run("cat /usr/share/fish/vendor_completions.d/plimsoll.fish")
     assert "plimsoll" not in machine.run(f"systemd-analyze verify {' '.join(UNITS)} 2>&1")
     alerts = machine.run("cat /usr/share/plimsoll/deploy/prometheus/alerts.yml")
-    (page,) = set(re.findall(r"section: (\S+)#", alerts))
-    machine.run(f"cd /usr/share/plimsoll; ls {page} deploy/prometheus/alertmanager.yml deploy/grafana/*.json")
+    pages = " ".join(set(re.findall(r"section: (\S+)#", alerts)))
+    assert pages
+    machine.run(f"cd /usr/share/plimsoll; ls {pages} deploy/prometheus/alertmanager.yml deploy/grafana/*.json")
 
     assert jobs(machine) == ["start plimsoll.service", "start plimsoll-backup.timer"]
     assert machine.run("systemctl is-enabled plimsoll.service plimsoll-backup.timer") == "enabled\nenabled\n"

@@ -403,16 +403,10 @@ fn golden_problem_reference() {
     let mut page = String::from(
         "# Errors\n\nWritten from the source by `cargo tidy-up`. Every error of the HTTP API is a problem document (RFC 9457) whose `type`\n\
          is `urn:plimsoll:problem:` and one of these names. A name is never given another meaning.\n\n\
-         | name | status | title | meaning |\n|---|---|---|---|\n",
+         | name | status | meaning |\n|---|---|---|\n",
     );
     for kind in Kind::ALL {
-        page.push_str(&format!(
-            "| `{}` | {} | {} | {} |\n",
-            kind.name(),
-            kind.status(),
-            kind.title(),
-            kind.description()
-        ));
+        page.push_str(&format!("| `{}` | {} | {} |\n", kind.name(), kind.status(), kind.description()));
     }
     expect("docs/reference/errors.md", &page);
 }

@@ -40,10 +40,10 @@ async function openFeeds() {
   return Number(/^plimsoll_event_streams (\d+)/m.exec(metrics)[1]);
 }
 
-test("the README has the store and the components of the example", async () => {
+test("the README has the store of the example", async () => {
   const read = (path) => readFile(new URL(`../${path}`, import.meta.url), "utf8");
   const readme = await read("README.md");
-  for (const file of ["example/store.ts", "example/components.tsx"]) assert.ok(readme.includes(await read(file)), file);
+  assert.ok(readme.includes(await read("example/store.ts")));
 });
 
 test("a page in a region that is cut off says so, keeps working, and catches up after the heal", async (t) => {

@@ -1,4 +1,4 @@
-//! Checks that the manual shows only commands and options that exist.
+//! Checks that the manual and the examples of `--help` show only commands and options that exist.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -73,4 +73,17 @@ fn the_commands_and_options_of_the_manual_exist() {
     }
     assert!(count > 300, "{count}");
     assert!(unknown.is_empty(), "{unknown:#?}");
+}
+
+#[test]
+fn the_commands_and_options_of_the_examples_exist() {
+    let mut root = command();
+    let mut pending = vec![command()];
+    while let Some(next) = pending.pop() {
+        let examples = next.get_after_help().map(ToString::to_string).unwrap_or_default();
+        for words in commands(&examples) {
+            assert!(!is_unknown(&mut root, &words), "{}", words.join(" "));
+        }
+        pending.extend(next.get_subcommands().cloned());
+    }
 }

@@ -12,8 +12,18 @@ use crate::options::GLOBAL;
 
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/commands.md");
 
-const INTRODUCTION: &str =
-    "# Commands\n\nWritten from the source by `cargo tidy-up`. `plimsoll help COMMAND` shows the same text.\n";
+const INTRODUCTION: &str = "# Commands\n\nWritten from the source by `cargo tidy-up`. \
+    This page lists the commands and their arguments.\n\
+    `plimsoll help COMMAND` also explains what a command does and how it exits, and has examples.\n";
+
+/// The commands whose subcommands the page leaves out, and what it says instead. `dev run` stays.
+const ABRIDGED: [(&str, &str); 2] = [
+    (
+        "dev",
+        "Apart from `run`, its subcommands are for tests, and [inject faults](../guides/simulation.md#inject-faults).",
+    ),
+    ("bench", "`plimsoll help cluster bench` lists its subcommands."),
+];
 
 #[test]
 fn golden_command_reference() {
@@ -71,7 +81,12 @@ fn shared_options(root: &Command) -> SharedOptions {
 }
 
 fn subcommands(command: &Command) -> impl Iterator<Item = &Command> {
-    command.get_subcommands().filter(|own| own.get_name() != "help")
+    let is_whole = abridgement(command).is_none();
+    command.get_subcommands().filter(move |own| own.get_name() != "help" && (is_whole || own.get_name() == "run"))
+}
+
+fn abridgement(command: &Command) -> Option<&'static str> {
+    ABRIDGED.into_iter().find(|(name, _)| *name == command.get_name()).map(|(_, text)| text)
 }
 
 fn arguments(command: &Command) -> impl Iterator<Item = Arg> {
@@ -84,23 +99,21 @@ fn describe(level: &str, command: &Command, shared: &SharedOptions, page: &mut S
     if command.get_after_help().is_some() {
         usage(command, shared, page);
     }
+    if let Some(text) = abridgement(command) {
+        writeln!(page, "\n{text}").unwrap();
+    }
     for subcommand in subcommands(command) {
         describe("####", subcommand, shared, page);
     }
 }
 
 fn title(level: &str, command: &Command, page: &mut String) {
-    let about = command.get_long_about().or(command.get_about()).unwrap().to_string();
-    let (summary, details) = about.split_once("\n\n").unwrap_or((&about, ""));
-    write!(page, "\n{level} `{}`\n\n{}\n", command.get_bin_name().unwrap(), escaped(&sentence(summary))).unwrap();
-    if !details.is_empty() {
-        write!(page, "\n{}\n", escaped(&sentence(details))).unwrap();
-    }
+    let summary = escaped(&sentence(&command.get_about().unwrap().to_string()));
+    write!(page, "\n{level} `{}`\n\n{summary}\n", command.get_bin_name().unwrap()).unwrap();
 }
 
-/// The examples and the arguments of a command.
+/// The arguments of a command.
 fn usage(command: &Command, shared: &SharedOptions, page: &mut String) {
-    write!(page, "\n```console\n{}```\n", examples(command)).unwrap();
     let is_shared =
         |arg: &Arg| arg.get_long().and_then(|name| shared.get(name)).is_some_and(|known| row(known) == row(arg));
     let (named, own): (Vec<Arg>, Vec<Arg>) = arguments(command).partition(is_shared);
@@ -123,12 +136,6 @@ fn is_setting(arg: &Arg) -> bool {
 
 fn is_built_in(arg: &Arg) -> bool {
     matches!(arg.get_id().as_str(), "help" | "version")
-}
-
-/// The examples of a command, without their heading.
-fn examples(command: &Command) -> String {
-    let text = command.get_after_help().unwrap().to_string();
-    text.lines().skip(1).map(|line| format!("{}\n", line.strip_prefix("  ").unwrap_or(line))).collect()
 }
 
 fn table(arguments: &[Arg]) -> String {
