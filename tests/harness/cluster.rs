@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::io::Write as _;
 use std::os::unix::fs::symlink;
-use std::panic::Location;
+use std::panic::{Location, resume_unwind};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, OnceLock};
 use std::thread;
@@ -358,7 +358,16 @@ impl Cluster {
     /// If one does not tell.
     #[must_use]
     pub fn copies(&self) -> Vec<Copy> {
-        self.running().map(|number| self.copy(number)).collect()
+        self.at_each(|number| self.copy(number))
+    }
+
+    /// Does something for all nodes that run, at the same time. Returns the results in the order of the nodes.
+    pub fn at_each<T: Send>(&self, work: impl Fn(u8) -> T + Sync) -> Vec<T> {
+        let work = &work;
+        thread::scope(|scope| {
+            let threads = Vec::from_iter(self.running().map(|number| scope.spawn(move || work(number))));
+            threads.into_iter().map(|thread| thread.join().unwrap_or_else(|panic| resume_unwind(panic))).collect()
+        })
     }
 
     fn copy(&self, number: u8) -> Copy {

@@ -13,7 +13,7 @@ use serde_json::Value;
 use crate::node::{Answer, Client};
 
 /// The bytes of a token before its digest: the stamp.
-const STAMP_BYTES: usize = 52;
+pub const STAMP_BYTES: usize = 52;
 
 /// `max_drift_ms`, as it is by default.
 const DRIFT_MAX: Duration = Duration::from_millis(500);
@@ -111,6 +111,8 @@ pub struct History {
     records: Mutex<Vec<Record>>,
     /// Stored facts that no history shows: tombstones and undone transitions.
     hidden_facts: AtomicU64,
+    /// The posts whose responses said that a second disk has them.
+    copied: AtomicU64,
 }
 
 /// What a node holds in the end.
@@ -126,7 +128,7 @@ pub struct Copy {
 }
 
 /// What a node holds of an artifact.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Artifact {
     /// The projection, with its refs.
     pub projection: Value,
@@ -141,8 +143,12 @@ impl History {
     /// If the answer is none that a node gives.
     pub fn post(&self, client: &Client, transition: &Value) -> Outcome {
         let begun = Instant::now();
-        let outcome = client.post(transition).map_or(Outcome::Unknown, |answer| Outcome::of(&answer));
+        let answer = client.post(transition);
+        let outcome = answer.as_ref().map_or(Outcome::Unknown, Outcome::of);
         let ended = Instant::now();
+        if answer.is_ok_and(|answer| answer.header("plimsoll-copies").parse().is_ok_and(|copies: u8| copies > 1)) {
+            self.copied.fetch_add(1, Ordering::SeqCst);
+        }
         self.record(Record { transition: transition.clone(), outcome: outcome.clone(), begun, ended });
         outcome
     }
@@ -175,6 +181,12 @@ impl History {
         self.records.lock().expect("the lock is not poisoned").len()
     }
 
+    /// How many posts were acknowledged with a second copy.
+    #[must_use]
+    pub fn copied(&self) -> u64 {
+        self.copied.load(Ordering::SeqCst)
+    }
+
     /// Everything that cannot be true of copies that have come to rest; empty where all is well.
     ///
     /// # Panics
@@ -183,9 +195,12 @@ impl History {
     pub fn violations(&self, copies: &[Copy]) -> Vec<String> {
         let records = self.records.lock().expect("the lock is not poisoned");
         let mut found = refusals(&records);
-        for copy in copies {
+        for (index, copy) in copies.iter().enumerate() {
             if (&copy.digest, copy.facts) != (&copies[0].digest, copies[0].facts) {
                 found.push(format!("{} and {} hold different facts", copies[0].node, copy.node));
+            } else if index > 0 && copy.artifacts == copies[0].artifacts {
+                // It would get the same verdict.
+                continue;
             }
             let judged = Judged::new(&records, copy);
             found.extend(judged.violations(self.hidden_facts.load(Ordering::SeqCst)));
@@ -355,11 +370,17 @@ impl<'a> Judged<'a> {
     /// No post has lost, even for a while, to one that stood more than the bound of the drift before it.
     fn order(&mut self, posted: &BTreeMap<&str, Posted<'_>>) {
         let determined = posted.iter().filter(|(_, posted)| posted.is_determined());
-        let stamped: Vec<_> =
+        let mut stamped: Vec<_> =
             determined.filter_map(|(id, one)| Some((id, one.begun(), one.stood()?, one.stamp()?))).collect();
+        stamped.sort_by_key(|(_, _, stood, _)| *stood);
+        // At each index, the greatest stamp of the posts before it.
+        let mut greatest = vec![None];
+        for (index, (id, .., stamp)) in stamped.iter().enumerate() {
+            greatest.push(greatest[index].max(Some((stamp, id))));
+        }
         for (id, begun, _, stamp) in &stamped {
-            let mut earlier = stamped.iter().filter(|(_, _, stood, _)| *stood + DRIFT_MAX < *begun);
-            if let Some((winner, ..)) = earlier.find(|(.., other)| other > stamp) {
+            let earlier = stamped.partition_point(|(_, _, stood, _)| *stood + DRIFT_MAX < *begun);
+            if let Some((_, winner)) = greatest[earlier].filter(|(other, _)| *other > stamp) {
                 self.find(&format!("{id} lost to {winner}, which stood before it was posted"));
             }
         }

@@ -15,8 +15,10 @@ mod degraded;
 mod disks;
 mod engine_damage;
 mod identities;
+mod job;
 mod ledger;
 mod legion;
+mod lists;
 mod load;
 mod mistakes;
 mod only_projections;
@@ -35,6 +37,7 @@ mod second_copy;
 mod sizes;
 mod slips;
 mod strangers;
+mod tickets;
 mod upgrade;
 mod uploads;
 

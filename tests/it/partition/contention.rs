@@ -38,8 +38,8 @@ impl Contention {
     pub(super) fn meanwhile(&self, cluster: &Cluster, happens: impl FnOnce()) {
         let begun = Instant::now();
         thread::scope(|scope| {
-            for number in 0..CLIENTS {
-                let node = cluster.client(number % 3 + 1, PATIENCE);
+            for (number, node) in (0..CLIENTS).zip(cluster.numbers().cycle()) {
+                let node = cluster.client(node, PATIENCE);
                 scope.spawn(move || cluster.network.as_client(|| self.contend(&node, number, begun)));
             }
             let _end = End(&self.is_over);

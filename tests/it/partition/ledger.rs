@@ -173,8 +173,9 @@ impl Written {
 
     /// Looks for all of it at every node, and whether all nodes have one ledger.
     pub(super) fn check(&self, cluster: &Cluster) {
-        for number in cluster.numbers() {
-            for (id, (version, text)) in &*self.latest.lock().unwrap() {
+        let latest = self.latest.lock().unwrap().clone();
+        cluster.at_each(|number| {
+            for (id, (version, text)) in &latest {
                 let directive = get(cluster, number, &format!("/directives/{id}"));
                 // The last write of each may have been carried out without an answer.
                 assert!(directive["version"].as_u64() >= Some(*version), "{text} is lost at {number}: {directive}");
@@ -183,7 +184,7 @@ impl Written {
             }
             let verified = get(cluster, number, "/cluster/ledger/verification");
             assert_eq!(verified["is_sound"], true, "{verified}");
-        }
+        });
         let written: u64 = self.counts.iter().map(|count| count.load(Ordering::SeqCst)).sum();
         assert!(all_have_the_same_events(cluster) >= written);
     }
@@ -199,10 +200,12 @@ fn all_have_the_same_events(cluster: &Cluster) -> u64 {
         let limit = (count - known).min(1_000);
         let path = format!("/events?limit={limit}&since={known}");
         let headers = [("accept", "application/json"), ("prefer", "wait=0")];
-        let events = |number| ask(cluster, number, ("GET", &path), &headers, &Value::Null).json()["events"].take();
-        let first = events(1);
-        for number in cluster.numbers().skip(1) {
-            assert!(events(number) == first, "{number} has other events after {known}");
+        let pages = cluster.at_each(|number| ask(cluster, number, ("GET", &path), &headers, &Value::Null));
+        let first = pages[0].json()["events"].take();
+        for (number, page) in cluster.numbers().zip(&pages) {
+            // Parsing takes most of the time.
+            let is_same = page.text == pages[0].text || page.json()["events"] == first;
+            assert!(is_same, "{number} has other events after {known}");
         }
         let first = first.as_array().unwrap();
         assert!(!first.is_empty(), "there is a gap after {known}");

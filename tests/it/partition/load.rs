@@ -15,7 +15,7 @@ use plimsoll_tests::trace::{pending, resolved, transition};
 const ARTIFACTS: u64 = 6;
 
 /// How many turns of a client these are used for. Then come others, as an artifact holds 10,000 refs.
-const TURNS: u64 = 6_000;
+const TURNS: u64 = 3_000;
 
 /// How long a client waits for an answer before it gives up, and does not know.
 const PATIENCE: Duration = Duration::from_secs(3);
@@ -26,6 +26,11 @@ pub(super) const PAUSE: Duration = Duration::from_millis(10);
 /// The pause of a client. A soak test has a fifth of the load, as it reads everything back at its end.
 pub(super) fn paced(pause: Duration) -> Duration {
     if soak_time().is_some() { 5 * pause } else { pause }
+}
+
+/// The pause of clients of which each node has one. A soak test has twice the nodes, which share that load.
+pub(super) fn paced_at_each(pause: Duration) -> Duration {
+    if soak_time().is_some() { 2 * paced(pause) } else { pause }
 }
 
 /// The URLs of all nodes for the command line, beginning with one of them.
@@ -133,7 +138,7 @@ impl Load<'_> {
             let mut outcome = self.history.post(&client, &transition);
             // One emitter tries again what it knows nothing of, the next leaves it.
             while outcome == Outcome::Unknown && turn % 2 == 0 && !self.is_over.load(Ordering::SeqCst) {
-                thread::sleep(paced(PAUSE));
+                thread::sleep(paced_at_each(PAUSE));
                 outcome = self.history.post(&client, &transition);
             }
             if outcome.is_acknowledged() {
@@ -141,7 +146,7 @@ impl Load<'_> {
                 let opened = Open { artifact, key: id, number: 1_000_000 * u64::from(number) + turn + 1 };
                 self.open.lock().unwrap().push(opened);
             }
-            thread::sleep(paced(PAUSE));
+            thread::sleep(paced_at_each(PAUSE));
         }
     }
 }

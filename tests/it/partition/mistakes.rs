@@ -39,7 +39,7 @@ impl Mistakes {
 
     /// At each node, exactly the erased titles are gone, and no wrong status has changed an age. Returns the numbers of undos and of erasures.
     pub(super) fn check(&self, cluster: &Cluster) -> (usize, usize) {
-        for number in cluster.numbers() {
+        cluster.at_each(|number| {
             for turn in 0..self.turns {
                 let artifact = artifact_of(turn);
                 for path in [format!("/projections/{artifact}"), format!("/writes?artifact_id={artifact}")] {
@@ -51,7 +51,7 @@ impl Mistakes {
                 let first = history.last().and_then(|first| first["stamp"].as_str()?.split('/').next());
                 assert_eq!(projection["since"].as_str(), first, "node {number}: {projection}, {history:?}");
             }
-        }
+        });
         (self.turns, (0..self.turns).filter(|turn| is_erased(*turn)).count())
     }
 }
@@ -86,26 +86,32 @@ fn make_and_repair(nodes: &Nodes<'_>, history: &History, turn: usize) {
 }
 
 /// All nodes, which a client tries in turn.
-struct Nodes<'a> {
-    cluster: &'a Cluster,
-    first: u8,
+pub(super) struct Nodes<'a> {
+    pub(super) cluster: &'a Cluster,
+    pub(super) first: u8,
 }
 
 impl Nodes<'_> {
+    /// Returns the node at which it has succeeded.
     #[track_caller]
-    fn until(&self, what: &str, mut succeeds: impl FnMut(&Client) -> bool) {
+    pub(super) fn until(&self, what: &str, mut succeeds: impl FnMut(&Client) -> bool) -> u8 {
         let mut numbers = self.cluster.numbers().cycle().skip(usize::from(self.first) - 1);
-        until(what, || succeeds(&self.cluster.client(numbers.next().unwrap(), PATIENCE)));
+        let mut number = self.first;
+        until(what, || {
+            number = numbers.next().unwrap();
+            succeeds(&self.cluster.client(number, PATIENCE))
+        });
+        number
     }
 
-    /// Repeats a repair of one write, until a node that has this write confirms it.
-    fn repair(&self, path: &str, request: &Value) {
+    /// Repeats a repair of one write, until a node that has this write confirms it. Returns that node.
+    pub(super) fn repair(&self, path: &str, request: &Value) -> u8 {
         self.until(path, |node| {
             let answer =
                 node.send("POST", path, &[("content-type", "application/json")], request.to_string().as_bytes());
             let Ok(answer) = answer else { return false };
             assert!(answer.status == 200 || answer.status >= 500, "{answer:?}");
             answer.status == 200 && ["changed", "unchanged"].iter().any(|count| answer.json()[count] == 1)
-        });
+        })
     }
 }

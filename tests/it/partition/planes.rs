@@ -1,4 +1,5 @@
-//! All that a node does at once, while one node after another is struck. With `PLIMSOLL_TEST_MINUTES=60` it is the soak test.
+//! All that a node does at once, while one node after another is struck. With `PLIMSOLL_TEST_MINUTES=60` it is the soak test,
+//! which has two nodes in each region.
 
 #![expect(clippy::print_stdout, reason = "a run of an hour has to show how far it has got")]
 
@@ -15,11 +16,16 @@ use serde_json::Value;
 use super::builds::Builds;
 use super::contention::Contention;
 use super::ledger::{Written, all_vote, disks, form, leader, lose_power};
+use super::lists::Lists;
 use super::load::{Load, PAUSE, paced, under_load};
 use super::mistakes::Mistakes;
 use super::pushes::{self, Pushes};
 use super::reports::Reports;
+use super::tickets::Tickets;
 use super::{backups, cluster, comes_to_rest, engine_damage};
+
+/// Nodes get these in turn, so that nodes 1 and 4 are neighbours.
+const REGIONS: [&str; 3] = ["eu", "us", "ap"];
 
 /// Room for what an hour brings.
 const DISK_MEBIBYTES: u64 = 6_000;
@@ -65,7 +71,8 @@ const BLOWS: [Blow; 9] = [
 ];
 
 impl Blow {
-    fn strike(self, cluster: &Cluster, number: u8, disk: &Disk) {
+    /// Every second pair of rounds cuts off the node's whole region.
+    fn strike(self, cluster: &Cluster, number: u8, disk: &Disk, round: u32) {
         match self {
             Self::FullDisk => {
                 disk.fill_but(SHORT_MEBIBYTES);
@@ -73,6 +80,10 @@ impl Blow {
             }
             Self::PowerCut => lose_power(cluster, number, disk),
             Self::Kill => cluster.kill(number),
+            Self::Cut if round % 4 < 2 => {
+                let is_in_region = |other: &u8| usize::from(other.abs_diff(number)).is_multiple_of(REGIONS.len());
+                cluster.network.cut_off(&Vec::from_iter(cluster.numbers().filter(is_in_region)));
+            }
             Self::Cut => cluster.network.cut_off(&[number]),
             Self::EngineDamage => engine_damage::strike(cluster, number),
             Self::ClockJump(ahead_ms) => cluster.clock(number).set(ahead_ms),
@@ -101,7 +112,9 @@ fn strike_in_turn(cluster: &Cluster, disks: &[&Disk], load: &Load<'_>, written: 
     let mut memory = Vec::new();
     for (round, blow) in (0..).take_while(goes_on).zip(BLOWS.into_iter().cycle()) {
         let leader = leader(cluster);
-        let struck = if round.is_multiple_of(2) { leader } else { leader % 3 + 1 };
+        let followers = cluster.numbers().cycle().skip(leader.into()).filter(|number| *number != leader);
+        let follower = followers.zip(0..=round / 2).last().unwrap().0;
+        let struck = if round.is_multiple_of(2) { leader } else { follower };
         let is_spared = soak_time().is_some() && struck == SURVIVOR && matches!(blow, Blow::PowerCut | Blow::Kill);
         let struck = if is_spared { struck % 3 + 1 } else { struck };
         let struck = if matches!(blow, Blow::EngineDamage) { DAMAGED } else { struck };
@@ -109,7 +122,7 @@ fn strike_in_turn(cluster: &Cluster, disks: &[&Disk], load: &Load<'_>, written: 
         pushes.damage(cluster, DAMAGED);
         Builds::damage_mirror(cluster, leader);
         println!("{:.0?}: {blow:?} at node {struck}; node {leader} leads; {:.0?} MiB", begun.elapsed(), memory.last());
-        blow.strike(cluster, struck, disk);
+        blow.strike(cluster, struck, disk, round);
         written.more(10);
         load.more(cluster.numbers().filter(|number| *number != struck), 20);
         if soak_time().is_some() {
@@ -139,8 +152,8 @@ fn whereabouts(node: &Client, pull_requests: usize) -> Vec<(u16, [Value; 3])> {
 fn check_answers(cluster: &Cluster, settings: &[&str], pull_requests: usize) {
     let at = |number| cluster.network.as_client(|| whereabouts(&cluster.client(number, BOUND), pull_requests));
     until("all nodes know where the changes are, and agree", || {
-        let first = at(1);
-        first[0].0 == 200 && cluster.numbers().skip(1).all(|number| at(number) == first)
+        let answers = cluster.at_each(at);
+        answers[0][0].0 == 200 && answers.iter().all(|answer| *answer == answers[0])
     });
     let restored = backups::restore_last(cluster, settings);
     until("the restored node agrees", || whereabouts(&Client::new(&restored.url, BOUND), pull_requests) == at(1));
@@ -159,7 +172,8 @@ fn both_planes_keep_working_under_rolling_faults() {
     let test = "both planes under load";
     let builds = Builds::new(Reports::queue);
     let settings = [&pushes::SETTINGS[..], &builds.settings(), &["--cache-mib", "8"]].concat();
-    let Some(cluster) = cluster(test, &["eu", "us", "ap"], &settings) else { return };
+    let regions = REGIONS.repeat(if soak_time().is_some() { 2 } else { 1 });
+    let Some(cluster) = cluster(test, &regions, &settings) else { return };
     let Some(disks) = disks(test, &cluster, DISK_MEBIBYTES) else { return };
     cluster.numbers().for_each(|number| cluster.clock(number).set(0));
     cluster.start_all();
@@ -168,26 +182,35 @@ fn both_planes_keep_working_under_rolling_faults() {
     let (written, pushes) = (Written::at_intervals(paced(PAUSE)), Pushes::default());
     let (history, contention) = (History::default(), Contention::default());
     let (mut reports, mut memory, mut backups) = (Reports::default(), Vec::new(), 0);
-    let mut mistakes = Mistakes::default();
+    let (mut mistakes, mut tickets, mut views) = (Mistakes::default(), Tickets::new(&cluster, &history), 0);
     let strike = |load: &Load<'_>| memory = strike_in_turn(&cluster, &disks, load, &written, &pushes);
     let with_posts = || contention.meanwhile(&cluster, || under_load(&cluster, &history, "load", strike));
     let with_repairs = || mistakes.meanwhile(&cluster, &history, with_posts);
-    let with_ledger = || written.meanwhile(&cluster, || pushes.meanwhile(&cluster, with_repairs));
+    let with_readers = || views = Lists::meanwhile(&cluster, || tickets.meanwhile(with_repairs));
+    let with_ledger = || written.meanwhile(&cluster, || pushes.meanwhile(&cluster, with_readers));
     let with_backups = || backups = backups::meanwhile(&cluster, with_ledger);
     let pull_requests = builds.meanwhile(&cluster, || reports.meanwhile(&cluster, &builds.trunk, with_backups));
 
     let (faults, facts, events) = (memory.len(), cluster.facts(1), &cluster.status(1)["ledger"]["applied"]);
     println!("{faults} faults, {facts} facts, {events} events, {pull_requests} pushes, {backups} backups");
+    let begun = Instant::now();
+    let passed = |what: &str| println!("checked after {:.0?}: {what}", begun.elapsed());
     comes_to_rest(&cluster, &history);
+    passed(&format!("{} posts, of which {} were acknowledged with a second copy", history.len(), history.copied()));
+    let (approvals, kills, repeats) = tickets.check();
+    passed(&format!("the job has run for each of {approvals} approvals; {kills} kills have repeated {repeats} runs"));
     let (undos, erasures) = mistakes.check(&cluster);
-    println!("{undos} undos, {erasures} erasures");
+    passed(&format!("{undos} undos, {erasures} erasures"));
     written.check(&cluster);
-    println!("{} requests to registers are linearizable", contention.check());
+    passed(&format!("{} requests to registers are linearizable", contention.check()));
     pushes.check(&cluster);
     builds.check(&cluster);
-    println!("{} reports", reports.check(&cluster));
+    passed(&format!("packages, builds and {} reports", reports.check(&cluster)));
     check_answers(&cluster, &settings, pull_requests);
+    passed("the answers to `where`, and a restore");
+    passed(&format!("{views} lists with their counts under faults; {} artifacts by export", Lists::check(&cluster)));
     if soak_time().is_some() {
+        assert!(history.copied() > 0, "no post has waited for a second copy");
         check_memory(&memory);
     }
 }

@@ -13,7 +13,7 @@ use plimsoll_domain::digest::Digest;
 use plimsoll_tests::cli::{self, text};
 use plimsoll_tests::cluster::{BOUND, Cluster, until};
 
-use super::load::{End, paced, urls_from};
+use super::load::{End, paced_at_each, urls_from};
 use super::packages::files as stored_files;
 
 /// What the nodes are to be told of packages.
@@ -99,7 +99,7 @@ impl Pushes {
             if self.is_over.load(Ordering::SeqCst) {
                 return;
             }
-            thread::sleep(paced(PAUSE));
+            thread::sleep(paced_at_each(PAUSE));
         }
     }
 
