@@ -195,7 +195,8 @@ impl GitCommand {
         // An empty value drops the user's credential helpers, which would hide that the token is refused.
         self.secret_setting(&format!("credential.{url}.helper"), "PLIMSOLL_GIT_NO_HELPER", "");
         self.secret_setting(&format!("http.{url}.followRedirects"), "PLIMSOLL_GIT_REDIRECTS", "false");
-        self.secret_setting(&format!("http.{url}.extraHeader"), "PLIMSOLL_GIT_HEADER", &token.header());
+        let header = format!("Authorization: {}", token.authorization());
+        self.secret_setting(&format!("http.{url}.extraHeader"), "PLIMSOLL_GIT_HEADER", &header);
         Self { token: Some(token), ..self }
     }
 

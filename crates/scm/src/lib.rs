@@ -4,7 +4,8 @@
 //! both on one mirror, and so does [`FakeRepository`] in memory. Workers build in a [`Checkout`].
 //! `plimsoll track` reads the [`FileLog`] of a clone.
 //!
-//! Real repositories are reached with git's command line, so the user's settings for ssh, proxies and certificates apply.
+//! Real repositories are reached with git's command line, so the user's settings for ssh, proxies and certificates apply. Only
+//! refs, which are polled, are listed without it where git would give the same answer.
 
 mod checkout;
 mod command;

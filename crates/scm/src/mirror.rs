@@ -23,7 +23,7 @@ use crate::listing::{Heads, Listing, has_branch};
 use crate::local::{GitDir, LocalRepository};
 use crate::local_clone::objects_at;
 use crate::location::Transport;
-use crate::remote::{Host, Remote};
+use crate::remote::{Host, Remote, Wanted};
 use crate::repository::ScmError;
 use crate::room::{Room, SpareBytes};
 use crate::upstream::{DiffSource, Upstream};
@@ -109,7 +109,7 @@ impl Git {
         if !self.is_path() {
             return self.list_at_server().await;
         }
-        let mut listed = self.remote.list(vec!["--symref"], None).await?;
+        let mut listed = self.remote.list(Wanted::All).await?;
         if self.remote_branches != OF_ORIGIN {
             let lines = listed.split_inclusive('\n').filter(|line| !line.contains(OF_ORIGIN));
             listed = lines.map(|line| line.replace(self.remote_branches, OF_ORIGIN)).collect();
@@ -123,9 +123,9 @@ impl Git {
     /// the next listings leave out both.
     async fn list_at_server(&self) -> Result<(Listing, Option<Heads>), ScmError> {
         if self.short_listings.fetch_update(Relaxed, Relaxed, |left| left.checked_sub(1)).is_ok() {
-            return Ok((Listing::parse(&self.remote.list(vec!["--heads", "--tags"], None).await?), None));
+            return Ok((Listing::parse(&self.remote.list(Wanted::BranchesAndTags).await?), None));
         }
-        let all = self.remote.list(vec!["--symref"], None).await?;
+        let all = self.remote.list(Wanted::All).await?;
         let is_needed =
             |line: &&str| ["\tHEAD\n", "\trefs/heads/", "\trefs/tags/"].iter().any(|name| line.contains(name));
         let listed: String = all.split_inclusive('\n').filter(is_needed).collect();
@@ -144,7 +144,7 @@ impl Git {
             // The first fetch of a process asks, because what it knows is from an old mirror.
             (None, Some(name)) if has_branch(refs, name) && self.last().is_some() => Ok(Some(name.clone())),
             (None, _) => {
-                let listed = self.remote.list(vec!["--symref"], Some("HEAD")).await?;
+                let listed = self.remote.list_head().await?;
                 Ok(Heads::parse(&listed, false).default_branch(refs))
             }
         }
@@ -268,7 +268,7 @@ impl Upstream for Git {
     }
 
     async fn tag(&self, name: &str) -> Result<Option<CommitId>, ScmError> {
-        let listing = Listing::parse(&self.remote.list(vec!["--tags"], None).await?);
+        let listing = Listing::parse(&self.remote.list(Wanted::Tags).await?);
         let target = listing.tagged(name);
         // The remote does not tell that a tag is of a blob or a tree, but a fetch has.
         let is_no_commit = |last: &Mirrored| last.listing.tagged(name) == target && !last.refs.tags.contains_key(name);

@@ -1,13 +1,19 @@
 //! The calls that reach the server: list, fetch and push.
 
+mod https_listing;
+mod ref_files;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{self, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use plimsoll_ledger_domain::validation::CommitId;
 use tokio::sync::Semaphore;
+use tokio::time::{Instant, timeout};
 
+use self::https_listing::{Failure, HttpsLister};
 use crate::command::{GitCommand, GitOutput};
 use crate::local::LocalRepository;
 use crate::location::{TOKEN_NEEDS_HTTPS, Transport, without_credentials};
@@ -26,6 +32,12 @@ const CONNECTIONS_OF_A_HOST_MAX: usize = 16;
 /// A healthy server lists its refs within seconds.
 const LIST_TIME_MAX: Duration = Duration::from_secs(30);
 
+/// If a listing without git takes longer, git is asked.
+const WITHOUT_GIT_TIME_MAX: Duration = Duration::from_secs(5);
+
+/// How long only git lists a repository at an https URL, after a listing without it has failed.
+const WITHOUT_GIT_PAUSE: Duration = Duration::from_secs(600);
+
 /// A transfer reports progress every second, but hooks and busy servers pause.
 const TRANSFER_SILENCE_MAX: Duration = Duration::from_secs(120);
 
@@ -38,11 +50,44 @@ const RECEIVE_PACK: &str = "umask 022; git receive-pack";
 
 /// What the repositories at one server share. Cheap to clone.
 #[derive(Debug, Clone)]
-pub struct Host(Arc<Semaphore>);
+pub struct Host {
+    connections: Arc<Semaphore>,
+    lister: Arc<HttpsLister>,
+}
 
 impl Default for Host {
     fn default() -> Self {
-        Self(Arc::new(Semaphore::new(CONNECTIONS_OF_A_HOST_MAX)))
+        Self { connections: Arc::new(Semaphore::new(CONNECTIONS_OF_A_HOST_MAX)), lister: Arc::default() }
+    }
+}
+
+/// The refs that a listing has. A server is asked for no others.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Wanted {
+    /// With `HEAD`, and the targets of symbolic refs.
+    All,
+    Branches,
+    Tags,
+    BranchesAndTags,
+}
+
+impl Wanted {
+    const fn options(self) -> &'static [&'static str] {
+        match self {
+            Self::All => &["--symref"],
+            Self::Branches => &["--heads"],
+            Self::Tags => &["--tags"],
+            Self::BranchesAndTags => &["--heads", "--tags"],
+        }
+    }
+
+    const fn prefixes(self) -> &'static [&'static str] {
+        match self {
+            Self::All => &[],
+            Self::Branches => &["refs/heads/"],
+            Self::Tags => &["refs/tags/"],
+            Self::BranchesAndTags => &["refs/heads/", "refs/tags/"],
+        }
     }
 }
 
@@ -55,6 +100,10 @@ pub(crate) struct Remote {
     token_file: Option<PathBuf>,
     connections: Semaphore,
     pub(crate) host: Host,
+    /// For a path: what git has listed, and the stamp that the files of the refs had before that.
+    listed: Mutex<BTreeMap<Wanted, (blake3::Hash, String)>>,
+    /// For an https URL: when a listing without git has last failed.
+    failed_without_git: Mutex<Option<Instant>>,
 }
 
 impl Remote {
@@ -64,7 +113,15 @@ impl Remote {
             (Ok(Transport::Path), Ok(path)) => path.display().to_string(),
             _ => without_credentials(location),
         };
-        Self { location, transport, token_file, connections: Semaphore::new(CONNECTIONS_MAX), host: Host::default() }
+        Self {
+            location,
+            transport,
+            token_file,
+            connections: Semaphore::new(CONNECTIONS_MAX),
+            host: Host::default(),
+            listed: Mutex::default(),
+            failed_without_git: Mutex::default(),
+        }
     }
 
     pub(crate) fn location(&self) -> &str {
@@ -80,21 +137,62 @@ impl Remote {
     }
 
     pub(crate) async fn refs(&self, names: &[&str]) -> Result<BTreeMap<String, CommitId>, ScmError> {
-        // Only these two options reach the server. Git would match patterns after the transfer, each with each ref.
-        let option = |name: &&str| match name.split('/').nth(1) {
-            Some("heads") => Some("--heads"),
-            Some("tags") => Some("--tags"),
-            _ => None,
-        };
-        let options: Option<BTreeSet<&str>> = names.iter().map(option).collect();
-        let listed = self.list(options.into_iter().flatten().chain(["--refs"]).collect(), None).await?;
+        // Git would match patterns after the transfer, each with each ref.
+        let has = |wanted: &Wanted, name: &str| wanted.prefixes().iter().any(|prefix| name.starts_with(prefix));
+        let mut choices = [Wanted::Branches, Wanted::Tags, Wanted::BranchesAndTags].into_iter();
+        let wanted = choices.find(|wanted| names.iter().all(|name| has(wanted, name)));
+        let listed = self.list(wanted.unwrap_or(Wanted::All)).await?;
         let names: BTreeSet<&str> = names.iter().copied().collect();
         let refs = listed.lines().filter_map(|line| line.split_once('\t')).filter(|(_, name)| names.contains(name));
         Ok(refs.filter_map(|(id, name)| Some((name.to_owned(), CommitId::parse(id).ok()?))).collect())
     }
 
-    /// The output of `git ls-remote`.
-    pub(crate) async fn list(&self, options: Vec<&str>, pattern: Option<&'static str>) -> Result<String, ScmError> {
+    /// The output of `git ls-remote`. Most listings are polls that find nothing new, so git is not started where that can be avoided.
+    pub(crate) async fn list(&self, wanted: Wanted) -> Result<String, ScmError> {
+        match self.check_location()? {
+            Transport::Path => self.list_at_path(wanted).await,
+            Transport::Https => self.list_over_https(wanted).await,
+            _ => self.ls_remote(wanted.options(), None).await,
+        }
+    }
+
+    async fn list_at_path(&self, wanted: Wanted) -> Result<String, ScmError> {
+        let stamping = timeout(WITHOUT_GIT_TIME_MAX, ref_files::stamp(self.location.clone().into()));
+        let Ok(Some(stamp)) = stamping.await else { return self.ls_remote(wanted.options(), None).await };
+        if let Some((_, listed)) = self.listed.lock().get(&wanted).filter(|(known, _)| *known == stamp) {
+            return Ok(listed.clone());
+        }
+        let listed = self.ls_remote(wanted.options(), None).await?;
+        self.listed.lock().insert(wanted, (stamp, listed.clone()));
+        Ok(listed)
+    }
+
+    async fn list_over_https(&self, wanted: Wanted) -> Result<String, ScmError> {
+        if self.failed_without_git.lock().is_none_or(|failed| failed.elapsed() >= WITHOUT_GIT_PAUSE) {
+            let token = match &self.token_file {
+                Some(file) => Some(Token::read(file).await?),
+                None => None,
+            };
+            match Box::pin(self.list_without_git(token.as_ref(), wanted)).await {
+                Ok(listed) => return Ok(listed),
+                Err(error) => tracing::debug!(location = self.location, %error, "git has to list a repository"),
+            }
+            *self.failed_without_git.lock() = Some(Instant::now());
+        }
+        self.ls_remote(wanted.options(), None).await
+    }
+
+    async fn list_without_git(&self, token: Option<&Token>, wanted: Wanted) -> Result<String, Failure> {
+        let _permits = (self.connections.acquire().await, self.host.connections.acquire().await);
+        timeout(WITHOUT_GIT_TIME_MAX, self.host.lister.list(&self.location, token, wanted)).await?
+    }
+
+    /// The lines of `HEAD` in a listing of all refs.
+    pub(crate) async fn list_head(&self) -> Result<String, ScmError> {
+        self.ls_remote(Wanted::All.options(), Some("HEAD")).await
+    }
+
+    async fn ls_remote(&self, options: &[&str], pattern: Option<&'static str>) -> Result<String, ScmError> {
         let list = GitCommand::new("ls-remote").args(options).args([NAME]).args(pattern);
         self.run(list.silence_max(LIST_TIME_MAX)).await
     }
@@ -170,7 +268,7 @@ impl Remote {
     }
 
     async fn output(&self, mut command: GitCommand) -> Result<GitOutput, ScmError> {
-        let _permits = (self.connections.acquire().await, self.host.0.acquire().await);
+        let _permits = (self.connections.acquire().await, self.host.connections.acquire().await);
         command = match (self.check_location()?, &self.token_file) {
             (Transport::Path | Transport::FileUrl, _) => {
                 command.setting(&format!("remote.{NAME}.uploadpack={UPLOAD_PACK}"))

@@ -45,8 +45,9 @@ impl Token {
         })
     }
 
-    pub(crate) fn header(&self) -> String {
-        format!("Authorization: Basic {}", self.encoded)
+    /// The value of the header `Authorization`.
+    pub(crate) fn authorization(&self) -> String {
+        format!("Basic {}", self.encoded)
     }
 
     /// As a credential helper prints it.

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 use std::process::Command;
-use std::{env, thread};
+use std::{env, fs, thread};
 
 use plimsoll_scm::{Git, Repository as _};
 
@@ -30,6 +30,30 @@ async fn a_path_keeps_the_contract_in_the_environment_of_a_hook() {
     let source = Source::new();
     check_git(&source, &source.location()).await;
     assert_eq!(home.read_dir().unwrap().count(), 0);
+}
+
+#[tokio::test]
+async fn git_lists_a_path_only_after_a_change() {
+    let Some(home) = isolate(&[]) else { return };
+    fs::write(home.join(".gitconfig"), format!("[trace2]\nnormalTarget = {}/trace\n", home.display())).unwrap();
+    let source = Source::new();
+    let ([a, b], git) = (["a", "b"].map(|title| source.commit(title)), source.git());
+    let list = async || {
+        let head = git.refs(&[MAIN]).await.unwrap().remove(MAIN);
+        (head, fs::remove_file(home.join("trace")).is_ok())
+    };
+    for (change, head) in [
+        (String::new(), Some(&b)),
+        (format!("git update-ref {MAIN} {a}"), Some(&a)),
+        (format!("echo {b} > {MAIN}"), Some(&b)),
+        (format!("git update-ref {MAIN} {a}; git pack-refs --all"), Some(&a)),
+        (format!("git update-ref -d {MAIN}"), None),
+    ] {
+        source.sh(&format!("{change}\nfind . -exec touch -t 202001010000 {{}} +"));
+        assert_eq!([list().await, list().await], [(head.cloned(), true), (head.cloned(), false)], "{change}");
+    }
+    source.sh("touch -t 209901010000 HEAD");
+    assert_eq!([list().await, list().await], [(None, true), (None, true)], "a young file may change unseen");
 }
 
 #[tokio::test]

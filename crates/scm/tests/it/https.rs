@@ -12,7 +12,8 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Request, Response, http};
 use hyper_util::rt::TokioIo;
-use plimsoll_scm::{Git, Repository as _};
+use plimsoll_conventions::history::{Commits, Refs};
+use plimsoll_scm::{Git, Repository as _, Upstream as _};
 use rustls::ServerConfig;
 use tokio::net::TcpListener;
 use tokio::process::Command;
@@ -23,6 +24,19 @@ use crate::environment::isolate;
 use crate::source::{MAIN, Source, assert_fails};
 
 const TOKEN: &str = "secret-token";
+
+/// Git and the node trust the server through these variables, without a setting of git.
+const TRUST: [(&str, &str); 2] = [("SSL_CERT_FILE", "ca.pem"), ("GIT_SSL_CAINFO", "ca.pem")];
+
+/// Adds a line to the file `log`.
+fn log(root: &Path, line: &str) {
+    writeln!(fs::File::options().create(true).append(true).open(root.join("log")).unwrap(), "{line}").unwrap();
+}
+
+/// What the server has seen since the last call: `connection`, or a request of `git` or of the `node`.
+fn seen(source: &Source) -> String {
+    source.sh("cat ../log; : > ../log").replace('\n', " ")
+}
 
 fn encoded_token() -> String {
     BASE64.encode(format!("x-access-token:{TOKEN}").as_bytes())
@@ -44,6 +58,7 @@ async fn serve(source: &Source, home: &Path) -> String {
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
             stream.set_nodelay(true).unwrap();
+            log(&root, "connection");
             let (stream, root) = (TokioIo::new(tls.accept(stream).await.unwrap()), root.clone());
             let service = service_fn(move |request| answer(root.clone(), request));
             tokio::spawn(http1::Builder::new().serve_connection(stream, service));
@@ -55,6 +70,7 @@ async fn serve(source: &Source, home: &Path) -> String {
 async fn answer(root: PathBuf, request: Request<Incoming>) -> http::Result<Response<Full<Bytes>>> {
     let ((request, body), response) = (request.into_parts(), Response::builder());
     let header = |name| request.headers.get(name).map_or("", |value| value.to_str().unwrap());
+    log(&root, if header("user-agent").contains("plimsoll") { "node" } else { "git" });
     if let Some(object) = request.uri.path().strip_prefix("/objects/") {
         // Like nginx, it refuses a second `Authorization`.
         let is_allowed = request.headers.get_all("authorization").iter().eq(["Bearer download"]);
@@ -120,6 +136,57 @@ async fn the_token_is_read_at_each_call_and_stays_secret() {
     assert_fails(at(&server.replace("https", "http")).refs(&[MAIN]).await, "needs an https URL");
     source.hook(&format!("echo {TOKEN} may not push; exit 1"));
     assert_fails(git.move_ref("refs/heads/green", None, &head, MAIN).await, "*** may not push");
+}
+
+#[tokio::test]
+async fn a_poll_is_one_request_without_git_and_finds_each_change() {
+    let Some(home) = isolate(&TRUST) else { return };
+    let source = Source::new();
+    let (first, server) = (source.commit("a"), serve(&source, &home).await);
+    fs::remove_file(home.join(".gitconfig")).unwrap();
+    let git = Git::new(&format!("{server}/source.git"), source.path("mirror"), Some(source.path("token")));
+    let (mut refs, mut commits) = (Refs::default(), Commits::new(None));
+    for change in ["git tag -am Release v1", "git branch größe", "git symbolic-ref HEAD refs/heads/größe"] {
+        source.sh(change);
+        (refs, commits) = git.fetch(&refs, &commits).await.unwrap().expect(change);
+        seen(&source);
+        assert!(git.fetch(&refs, &commits).await.unwrap().is_none());
+        assert_eq!(seen(&source), "node", "after {change}");
+    }
+    assert_eq!(refs.default_branch.as_deref(), Some("größe"));
+    let second = source.commit("b");
+    assert_eq!(git.refs(&[MAIN]).await.unwrap()[MAIN], second);
+    assert_eq!(git.tag("v1").await, Ok(Some(first)));
+    assert_eq!(seen(&source), "node node");
+
+    fs::write(source.path("token"), "expired").unwrap();
+    assert_fails(git.refs(&[MAIN]).await, "the server refuses the token");
+}
+
+#[tokio::test]
+async fn git_lists_what_the_node_cannot() {
+    let Some(home) = isolate(&TRUST) else { return };
+    let source = Source::with_format("sha256");
+    let (head, server) = (source.commit("a"), serve(&source, &home).await);
+    fs::remove_file(home.join(".gitconfig")).unwrap();
+    let git = Git::new(&format!("{server}/source.git"), source.path("mirror"), Some(source.path("token")));
+    for expected in ["connection node connection git git", "connection git git"] {
+        assert_eq!(git.refs(&[MAIN]).await.unwrap()[MAIN], head);
+        assert_eq!(seen(&source), expected);
+    }
+}
+
+#[tokio::test]
+async fn only_git_connects_if_it_has_settings_for_that() {
+    let Some(home) = isolate(&TRUST) else { return };
+    let source = Source::new();
+    let (head, server) = (source.commit("a"), serve(&source, &home).await);
+    for setting in ["[http]\nsslVersion = tlsv1.3\n", "[url \"/srv/\"]\ninsteadOf = other:\n"] {
+        fs::write(home.join(".gitconfig"), setting).unwrap();
+        let git = Git::new(&format!("{server}/source.git"), source.path("mirror"), Some(source.path("token")));
+        assert_eq!(git.refs(&[MAIN]).await.unwrap()[MAIN], head);
+        assert_eq!(seen(&source), "connection git git", "{setting}");
+    }
 }
 
 #[tokio::test]

@@ -23,7 +23,7 @@ const MAP: &[(&str, &str)] = &[
     ),
     ("dial", ""),
     ("conventions", "domain ledger-domain"),
-    ("scm", "conventions domain ledger-domain"),
+    ("scm", "conventions dial domain ledger-domain"),
     ("console", "domain wire storage cluster server ledger-domain ledger-wire ledger-cluster"),
     (
         "node",
