@@ -31,9 +31,7 @@ problems! {
 
 /// Download the command line
 ///
-/// The program that this node runs, so that client and cluster match. A limited token opens it, and so does any scope but `tokens` and
-/// those that begin with `projections:`.
-/// It runs on the node's operating system
+/// The program that this node runs, so that client and cluster match. Any token opens it. It runs on the node's operating system
 /// and processor, with the node's C library or a newer one.
 #[utoipa::path(
     get,
@@ -58,7 +56,7 @@ pub(super) async fn get_client(
     State(overview): State<Arc<Overview>>,
     head: Parts,
 ) -> Result<Response, ApiError> {
-    app.rate_limits.check(&app.access.authorize_download(&head.headers)?)?;
+    app.rate_limits.check(&app.access.authenticate(&head.headers)?)?;
     let Query(wanted) = Query::<Wanted>::of(&head.uri)?;
     let system = format!("{OS}-{ARCH}");
     if let Some(wanted) = wanted.system.as_deref().map(normalized).filter(|wanted| *wanted != system) {

@@ -300,14 +300,6 @@ impl Access {
         Some(Reader { caller: Caller::without_token(tenant), readable })
     }
 
-    /// Authorizes a download of the program. A limited token is the usual one of a CI job, which needs the program.
-    pub fn authorize_download(&self, headers: &HeaderMap) -> Result<Caller, ApiError> {
-        match self.any_grant(headers)? {
-            grant if grant.limits.is_limited() => Ok(grant.into()),
-            _ => self.grant(headers, Need::DOWNLOAD_CLIENT).map(Caller::from),
-        }
-    }
-
     /// The sender of a request, and what it may do.
     pub fn rights(&self, headers: &HeaderMap, time: String) -> Result<(Caller, Rights), ApiError> {
         let texts = |artifacts: Prefixes| artifacts.to_texts().unwrap_or_else(|| vec![String::new()]);

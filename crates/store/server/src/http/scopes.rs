@@ -162,7 +162,6 @@ impl Need {
     pub(crate) const METRICS: Self = Self(METRICS);
     pub const MANAGE_TOKENS: Self = Self(TOKENS);
     pub(crate) const MANAGE_CLUSTER: Self = Self(ADMIN | CLUSTER);
-    pub(crate) const DOWNLOAD_CLIENT: Self = Self(READ | WRITE | ADMIN | BACKUP | METRICS);
 
     /// Whether `anon_read` opens the route.
     pub(crate) const fn is_read(self) -> bool {

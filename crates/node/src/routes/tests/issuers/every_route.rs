@@ -28,8 +28,7 @@ fn opened_by(method: &str, path: &str) -> &'static [&'static str] {
         }
         ("GET", "writes" | "attribute-values" | "attribute-names") => &["read", "projections:read"],
         ("POST", _) if path == "/writes/erase" => &["admin"],
-        (_, "whoami") => &SCOPES,
-        (_, "client") => &SCOPES[..5],
+        (_, "whoami" | "client") => &SCOPES,
         (_, "metrics") => &["metrics"],
         (_, "backup") => &["backup"],
         (_, "tokens") => &["tokens"],
