@@ -16,9 +16,10 @@ use plimsoll_domain::id::TenantId;
 use plimsoll_ledger_storage::blobs::pieces::{PIECE_BYTES, PieceHasher, PieceHashes, is_damage, is_unreadable};
 use plimsoll_ledger_storage::blobs::{Blobs, HeldFile};
 use plimsoll_ledger_wire::blobs::piece_head;
+use tokio::task::yield_now;
 use tokio::time::sleep;
 
-use super::blocking::{blocking, on_disk};
+use super::blocking::{blocking, is_one_thread, on_disk};
 use super::partial_file::{BytesWritten, PartialFile};
 
 /// The buffer size for hashing a whole file.
@@ -73,12 +74,24 @@ impl PieceReader {
         if let Some(written) = &mut self.written {
             written.up_to(to).await?;
         }
-        let file = Arc::clone(&self.file);
-        let hashes = self.hashes.clone();
-        let piece = Bytes::from(blocking(move || hashes.read(&file, at)).await?);
+        let piece = Bytes::from(self.read(at).await?);
         self.at = to.min(self.end);
         let offset = |at: u64| usize::try_from(at - from).expect("a piece is small");
         Ok(Some(piece.slice(offset(at)..offset(self.at))))
+    }
+
+    /// A piece that the system has in memory is read on this thread, which then sends it from the processor's cache.
+    async fn read(&self, at: u64) -> io::Result<Vec<u8>> {
+        if !is_one_thread() {
+            // The piece before is sent meanwhile, and other requests get their turn.
+            yield_now().await;
+            if let Some(piece) = self.hashes.read_cached(&self.file, at) {
+                return Ok(piece);
+            }
+        }
+        let file = Arc::clone(&self.file);
+        let hashes = self.hashes.clone();
+        blocking(move || hashes.read(&file, at)).await
     }
 
     /// The remaining pieces. After a read error the stream ends early, and a damaged file is quarantined.

@@ -77,6 +77,12 @@ impl PieceHashes {
         Err(io::Error::new(io::ErrorKind::InvalidData, "the file is damaged"))
     }
 
+    /// Like [`PieceHashes::read`], but never waits for the disk. `None` unless the system has all of the piece in memory, and it is right.
+    pub fn read_cached(&self, file: &File, at: u64) -> Option<Vec<u8>> {
+        let (from, to) = self.piece_at(at);
+        read_without_waiting(file, from, usize::try_from(to - from).ok()?).filter(|piece| self.is_right(from, piece))
+    }
+
     fn is_right(&self, from: u64, piece: &[u8]) -> bool {
         if self.hashes.is_empty() {
             return blake3::hash(piece).as_bytes() == self.digest.bytes();
@@ -85,6 +91,19 @@ impl PieceHashes {
         let number = usize::try_from(from / PIECE_BYTES).ok();
         number.and_then(|number| self.hashes.get(number)) == Some(&hash)
     }
+}
+
+#[cfg(target_os = "linux")]
+fn read_without_waiting(file: &File, from: u64, length: usize) -> Option<Vec<u8>> {
+    let mut bytes = vec![0; length];
+    let flags = rustix::io::ReadWriteFlags::NOWAIT;
+    let read = rustix::io::preadv2(file, &mut [io::IoSliceMut::new(&mut bytes)], from, flags);
+    (read == Ok(length)).then_some(bytes)
+}
+
+#[cfg(not(target_os = "linux"))]
+fn read_without_waiting(_: &File, _: u64, _: usize) -> Option<Vec<u8>> {
+    None
 }
 
 /// Whether a file has other bytes than it had, or fewer.
@@ -187,6 +206,18 @@ mod tests {
                 assert!(length <= piece || !read.is_right(from + PIECE_BYTES, piece_bytes), "it is of another place");
             }
         }
+    }
+
+    #[test]
+    fn a_piece_in_memory_is_checked_too() {
+        let (file, bytes) = (tempfile::tempfile().unwrap(), vec![7; 700 << 10]);
+        let (_, hashes) = hashed(&bytes, 1 << 20);
+        file.write_all_at(&bytes[..600 << 10], 0).unwrap();
+        file.write_all_at(&[8], 300 << 10).unwrap();
+        // Not every file system can read without waiting.
+        assert_eq!(hashes.read_cached(&file, 5), read_without_waiting(&file, 0, 256 << 10));
+        assert!(hashes.read_cached(&file, PIECE_BYTES).is_none(), "it is damaged");
+        assert!(hashes.read_cached(&file, 2 * PIECE_BYTES).is_none(), "it is cut short");
     }
 
     #[test]
