@@ -9,6 +9,7 @@ use plimsoll_ledger_wire::http::v1::{
     DirectiveComparison, DirectiveRevision, PullRequestState, StepKind, StepState, Whereabouts,
 };
 use plimsoll_server::http::access::Caller;
+use plimsoll_server::http::brief_reads::briefly;
 use plimsoll_server::http::error::ApiError;
 use plimsoll_server::http::passive_reads::passively;
 use plimsoll_server::http::prefix_access::Reader;
@@ -58,7 +59,8 @@ impl Api {
     /// Gives an open revision the state that `where` shows: a merge that is on the branch may never have been reported.
     pub(crate) async fn settle(&self, revision: &mut DirectiveRevision) {
         if revision.pr_state == PullRequestState::Open.name()
-            && let Ok(found) = passively(self.get::<Whereabouts>(Url::new("/where").with("of", &revision.pr_url))).await
+            && let Ok(found) =
+                passively(briefly(self.get::<Whereabouts>(Url::new("/where").with("of", &revision.pr_url)))).await
             && found.steps.iter().any(|step| step.kind() == StepKind::Merged && step.state() == StepState::Merged)
         {
             revision.pr_state = PullRequestState::Merged.to_string();

@@ -6,6 +6,7 @@ use plimsoll_ledger_wire::http::v1::{
     Colour, ProjectVerdictPage, RequestState, RolloutEnvironment, RolloutEnvironmentList, RunnerKind, ValidationCommit,
     ValidationCommitPage, ValidationQueue, ValidationQueuePage, ValidationRequest, ValidationWhy,
 };
+use plimsoll_server::http::brief_reads::briefly;
 
 use super::{builds, cards};
 use crate::api::Read;
@@ -104,7 +105,7 @@ async fn line(context: &Context, queue: &ValidationQueue) -> Read<Markup> {
     let url = builds::api_url(&queue.name).path("/commits").with_some("project", project).with("limit", COMMIT_ROWS);
     let commits: ValidationCommitPage = context.api.get(url.with_some("page", context.query.get("commits"))).await?;
     let deployed = cards::api_url().with_some("repository", queue.repository.as_ref());
-    let environments: RolloutEnvironmentList = context.api.find(deployed).await?.unwrap_or_default();
+    let environments: RolloutEnvironmentList = briefly(context.api.find(deployed)).await?.unwrap_or_default();
     let mut rows = Vec::new();
     let mut has_projects = project.is_some();
     for commit in &commits.items {

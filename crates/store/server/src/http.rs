@@ -6,7 +6,8 @@
 //! - [`middleware`], [`cors`], `unread_body`: steps around every handler. `read_ahead`: one before a handler that streams.
 //! - [`access`]: who may send a request, by an [`api_token`], a [`managed_token`] or a JWT of one of the [`issuers`], and with which [`scopes`].
 //! - [`rate_limits`], `body_memory`, [`concurrency_limits`]: how much a request may take.
-//! - [`extract`], [`page`], [`passive_reads`]: the parts of a request. [`response`], [`error`], [`documented_problems`]: those of a response.
+//! - [`extract`], [`page`], [`passive_reads`], [`brief_reads`]: the parts of a request.
+//!   [`response`], [`error`], [`documented_problems`]: those of a response.
 //! - [`turns`], [`response_memory`]: how much responses may hold while they are built, and while they are sent.
 //! - [`probes`]: health checks. [`metrics`]: those of the kernel.
 //! - [`remote_server`]: requests that the node itself sends.
@@ -17,6 +18,7 @@ pub mod access;
 pub mod api_token;
 pub mod app;
 pub(crate) mod body_memory;
+pub mod brief_reads;
 mod caller;
 pub mod concurrency_limits;
 mod configured_tokens;

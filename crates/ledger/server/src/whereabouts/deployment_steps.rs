@@ -10,6 +10,7 @@ use plimsoll_ledger_domain::validation::ProjectName;
 use plimsoll_ledger_domain::whereabouts::CommitRef;
 use plimsoll_ledger_storage::LedgerError;
 use plimsoll_ledger_wire::http::v1::{StepKind, StepState};
+use plimsoll_server::http::brief_reads::is_brief;
 use tokio::task::yield_now;
 
 use super::answer_builder::{AnswerBuilder, Need, stale};
@@ -74,7 +75,9 @@ pub(super) async fn add_steps_from_merge(
 ) -> Result<bool, LedgerError> {
     let locations = LocatedChange::all_of(lookup, change).await?;
     let branches = branch_steps::add_steps(lookup, change, &locations, answer).await?;
-    add_steps(lookup, change, &locations, &branches, answer).await?;
+    if !is_brief() {
+        add_steps(lookup, change, &locations, &branches, answer).await?;
+    }
     answer.stale_history =
         locations.iter().map(|located| &**located.repository).chain(change.followed(lookup)).find_map(stale);
     Ok(!locations.is_empty())

@@ -3,6 +3,8 @@
 mod history;
 mod oracle;
 
+use plimsoll_ledger_wire::http::v1::{StepKind, Whereabouts};
+use plimsoll_server::http::brief_reads::briefly;
 use plimsoll_test_size::small_or_long;
 use proptest::prelude::*;
 
@@ -52,6 +54,10 @@ async fn check(operations: Vec<Operation>) -> Result<(), TestCaseError> {
             history.ask(&Indexes::default(), url.as_str()).await,
             history.ask(&indexes, url.as_str()).await
         );
+        let steps = |answer: Option<Whereabouts>| answer.unwrap_or_default().steps;
+        let mut earlier = steps(history.ask(&indexes, url.as_str()).await);
+        earlier.retain(|step| !matches!(step.kind(), StepKind::Packaged | StepKind::Running));
+        prop_assert_eq!(steps(briefly(history.ask(&indexes, url.as_str())).await), earlier);
     }
     Ok(())
 }

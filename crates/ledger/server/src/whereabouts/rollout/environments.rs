@@ -9,6 +9,7 @@ use plimsoll_conventions::history::Direction;
 use plimsoll_ledger_domain::environments::Environment;
 use plimsoll_ledger_storage::LedgerError;
 use plimsoll_ledger_wire::http::v1::{RolloutEnvironment, RolloutEnvironmentList, RolloutGap};
+use plimsoll_server::http::brief_reads::is_brief;
 use plimsoll_server::http::error::ApiError;
 use plimsoll_server::http::extract::{Query, any_text};
 use plimsoll_server::parameters;
@@ -81,7 +82,7 @@ pub(crate) async fn list_rollout_environments(
                 list.items.push(RolloutEnvironment {
                     repository: repository_name.clone(),
                     runs: Some(side.to_json(&comparer)),
-                    gap: gap(&sides, side, &linked).await?,
+                    gap: if is_brief() { None } else { gap(&sides, side, &linked).await? },
                     ..unlinked(environment)?
                 });
             }
