@@ -38,6 +38,9 @@ const WITHOUT_GIT_TIME_MAX: Duration = Duration::from_secs(5);
 /// How long only git lists a repository at an https URL, after a listing without it has failed.
 const WITHOUT_GIT_PAUSE: Duration = Duration::from_secs(600);
 
+/// Git lists a path this often even if no file seems to have changed, because a file system may keep wrong times.
+const LISTING_AGE_MAX: Duration = Duration::from_secs(300);
+
 /// A transfer reports progress every second, but hooks and busy servers pause.
 const TRANSFER_SILENCE_MAX: Duration = Duration::from_secs(120);
 
@@ -100,8 +103,8 @@ pub(crate) struct Remote {
     token_file: Option<PathBuf>,
     connections: Semaphore,
     pub(crate) host: Host,
-    /// For a path: what git has listed, and the stamp that the files of the refs had before that.
-    listed: Mutex<BTreeMap<Wanted, (blake3::Hash, String)>>,
+    /// For a path: the stamp of the files of the refs, and when and what git has listed after that.
+    listed: Mutex<BTreeMap<Wanted, (blake3::Hash, Instant, String)>>,
     /// For an https URL: when a listing without git has last failed.
     failed_without_git: Mutex<Option<Instant>>,
 }
@@ -159,11 +162,14 @@ impl Remote {
     async fn list_at_path(&self, wanted: Wanted) -> Result<String, ScmError> {
         let stamping = timeout(WITHOUT_GIT_TIME_MAX, ref_files::stamp(self.location.clone().into()));
         let Ok(Some(stamp)) = stamping.await else { return self.ls_remote(wanted.options(), None).await };
-        if let Some((_, listed)) = self.listed.lock().get(&wanted).filter(|(known, _)| *known == stamp) {
+        if let Some((known, time, listed)) = self.listed.lock().get(&wanted)
+            && *known == stamp
+            && time.elapsed() < LISTING_AGE_MAX
+        {
             return Ok(listed.clone());
         }
         let listed = self.ls_remote(wanted.options(), None).await?;
-        self.listed.lock().insert(wanted, (stamp, listed.clone()));
+        self.listed.lock().insert(wanted, (stamp, Instant::now(), listed.clone()));
         Ok(listed)
     }
 

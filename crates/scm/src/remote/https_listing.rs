@@ -32,11 +32,19 @@ const ANSWER_BYTES_MAX: usize = 4 << 20;
 /// A firewall may have forgotten a connection that was idle for longer.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(50);
 
+/// The name of the server may lead to another machine by now, while the old one still answers.
+const CONNECTION_AGE_MAX: Duration = Duration::from_secs(300);
+
 /// How often git's settings are read.
 const SETTINGS_INTERVAL: Duration = Duration::from_secs(60);
 
-type Connection = SendRequest<Full<Bytes>>;
 pub(super) type Failure = Box<dyn Error + Send + Sync>;
+
+#[derive(Debug)]
+struct Connection {
+    requests: SendRequest<Full<Bytes>>,
+    opened: Instant,
+}
 
 /// The client for one host and port.
 #[derive(Debug, Default)]
@@ -66,8 +74,8 @@ impl HttpsLister {
             request = request.header(header::AUTHORIZATION, token.authorization());
         }
         let mut connection = self.connection((authority.host(), authority.port_u16().unwrap_or(443))).await?;
-        connection.ready().await?;
-        let answer = connection.send_request(request.body(command(wanted).into())?).await?;
+        connection.requests.ready().await?;
+        let answer = connection.requests.send_request(request.body(command(wanted).into())?).await?;
         if answer.status() != StatusCode::OK {
             return Err(format!("the server has answered {}", answer.status()).into());
         }
@@ -90,15 +98,19 @@ impl HttpsLister {
         }
         let https = self.https.get_or_try_init(async || Https::of_the_system()).await?;
         let stream = https.connect(server, |host, port| plimsoll_dial::connect((host.to_owned(), port))).await?;
-        let (connection, driver) = http1::handshake(TokioIo::new(stream)).await?;
+        let (requests, driver) = http1::handshake(TokioIo::new(stream)).await?;
         // It ends when the connection is dropped, or closed by the server.
         tokio::spawn(driver);
-        Ok(connection)
+        Ok(Connection { requests, opened: Instant::now() })
     }
 
     fn take_idle(&self) -> Option<Connection> {
         let mut idle = self.idle.lock();
-        idle.retain(|(used, connection)| used.elapsed() < IDLE_TIME_MAX && !connection.is_closed());
+        idle.retain(|(used, connection)| {
+            used.elapsed() < IDLE_TIME_MAX
+                && connection.opened.elapsed() < CONNECTION_AGE_MAX
+                && !connection.requests.is_closed()
+        });
         idle.pop().map(|(_, connection)| connection)
     }
 }
@@ -113,7 +125,9 @@ async fn git_connects_as_usual() -> bool {
         return false;
     }
     let keys = GitCommand::new("config").args(["--list", "--name-only"]).run().await;
-    keys.is_ok_and(|keys| !keys.lines().any(|key| key.starts_with("http.") || key.starts_with("url.")))
+    // A conditional include may apply only to the calls that have the URL.
+    let is_special = |key: &str| ["http.", "url.", "includeif."].iter().any(|section| key.starts_with(section));
+    keys.is_ok_and(|keys| !keys.lines().any(is_special))
 }
 
 /// The body of the request. Each line begins with its length, in four hex digits that count themselves.
@@ -123,7 +137,7 @@ fn command(wanted: Wanted) -> String {
     format!("{}0001{}{}{prefixes}0000", line("command=ls-refs"), line("peel"), line("symrefs"))
 }
 
-/// `None` for an answer that is cut short, or has anything but refs.
+/// `None` for an answer that is cut short, or has anything but refs. Git has to confirm that there is no branch at all.
 fn printed(answer: &[u8], wanted: Wanted) -> Option<String> {
     let (mut rest, mut printed) = (answer, String::new());
     while rest != b"0000" {
@@ -145,7 +159,7 @@ fn printed(answer: &[u8], wanted: Wanted) -> Option<String> {
             writeln!(printed, "{peeled}\t{name}^{{}}").ok()?;
         }
     }
-    Some(printed)
+    (wanted == Wanted::Tags || !printed.is_empty()).then_some(printed)
 }
 
 #[cfg(test)]
@@ -160,7 +174,7 @@ mod tests {
         for length in 0..answer.len() {
             assert_eq!(printed(&answer.as_bytes()[..length], Wanted::All), None, "{length} bytes");
         }
-        for other in ["<html>", "000fERR denied\n0000", "00010000", "00000000", "000eversion 2\n0000"] {
+        for other in ["<html>", "0000", "000fERR denied\n0000", "00010000", "00000000", "000eversion 2\n0000"] {
             assert_eq!(printed(other.as_bytes(), Wanted::All), None, "{other}");
         }
     }

@@ -53,6 +53,7 @@ fn add(path: &Path, hasher: &mut Hasher) -> Option<()> {
     hasher.update(path.as_os_str().as_encoded_bytes());
     hasher.update(&file.ino().to_le_bytes()).update(&file.size().to_le_bytes());
     hasher.update(&file.ctime().to_le_bytes()).update(&file.ctime_nsec().to_le_bytes());
+    hasher.update(&file.mtime().to_le_bytes()).update(&file.mtime_nsec().to_le_bytes());
     if file.is_dir() {
         fs::read_dir(path).ok()?.try_for_each(|entry| add(&entry.ok()?.path(), hasher))?;
     }

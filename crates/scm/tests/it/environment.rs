@@ -52,6 +52,10 @@ async fn git_lists_a_path_only_after_a_change() {
         source.sh(&format!("{change}\nfind . -exec touch -t 202001010000 {{}} +"));
         assert_eq!([list().await, list().await], [(head.cloned(), true), (head.cloned(), false)], "{change}");
     }
+    tokio::time::pause();
+    tokio::time::advance(std::time::Duration::from_secs(300)).await;
+    tokio::time::resume();
+    assert_eq!(list().await, (None, true), "a listing expires");
     source.sh("touch -t 209901010000 HEAD");
     assert_eq!([list().await, list().await], [(None, true), (None, true)], "a young file may change unseen");
 }

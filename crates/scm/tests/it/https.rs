@@ -159,6 +159,14 @@ async fn a_poll_is_one_request_without_git_and_finds_each_change() {
     assert_eq!(git.tag("v1").await, Ok(Some(first)));
     assert_eq!(seen(&source), "node node");
 
+    for _ in 0..8 {
+        tokio::time::pause();
+        tokio::time::advance(std::time::Duration::from_secs(40)).await;
+        tokio::time::resume();
+        git.refs(&[MAIN]).await.unwrap();
+    }
+    assert_eq!(seen(&source).matches("connection").count(), 1, "a connection in use is replaced after five minutes");
+
     fs::write(source.path("token"), "expired").unwrap();
     assert_fails(git.refs(&[MAIN]).await, "the server refuses the token");
 }
@@ -181,7 +189,11 @@ async fn only_git_connects_if_it_has_settings_for_that() {
     let Some(home) = isolate(&TRUST) else { return };
     let source = Source::new();
     let (head, server) = (source.commit("a"), serve(&source, &home).await);
-    for setting in ["[http]\nsslVersion = tlsv1.3\n", "[url \"/srv/\"]\ninsteadOf = other:\n"] {
+    for setting in [
+        "[http]\nsslVersion = tlsv1.3\n",
+        "[url \"/srv/\"]\ninsteadOf = other:\n",
+        "[includeIf \"gitdir:/srv/\"]\npath = other\n",
+    ] {
         fs::write(home.join(".gitconfig"), setting).unwrap();
         let git = Git::new(&format!("{server}/source.git"), source.path("mirror"), Some(source.path("token")));
         assert_eq!(git.refs(&[MAIN]).await.unwrap()[MAIN], head);
