@@ -48,6 +48,9 @@ const FOLDERS: [&str; 2] = ["blobs", "ledger"];
 
 const CACHE_BYTES: u64 = 64 << 20;
 
+/// Twice that of a node with the default settings. It includes the filter of transition ids, without which each fact costs two lookups.
+const HEAD_CACHE_BYTES: u64 = 72 << 20;
+
 /// A restore has failed. The directory has no store, and the restore can be repeated.
 #[derive(Debug, Error)]
 #[non_exhaustive]
@@ -127,8 +130,12 @@ impl Restore {
         let random = SplitMix64::new(getrandom::u64().map_err(|error| io::Error::other(error.to_string()))?);
         let (directory, engine) = Directory::open(&unfinished, engine, EngineOptions { cache_bytes: CACHE_BYTES })?;
         let identity = StoredIdentity { node: NodeId::new(random.draw()), incarnation: random.draw() };
-        // This machine's clock may be behind, or that of a node was ahead. The restored node deals with that as any other does.
-        let options = Options { drift_max: Duration::MAX, ..Options::unlimited(Arc::new(system_time)) };
+        let options = Options {
+            // This machine's clock may be behind, or that of a node was ahead. The restored node deals with that as any other does.
+            drift_max: Duration::MAX,
+            head_cache_bytes: HEAD_CACHE_BYTES,
+            ..Options::unlimited(Arc::new(system_time))
+        };
         let (projections, writer) = Projections::open(engine, identity, &options)?;
         let mut ledger = LedgerWriter::open(directory.open_ledger()?)?;
         // The seat is replaced at the end, once it is known how far the events go.
@@ -231,7 +238,7 @@ impl Restore {
 
     /// Begins a file of a tenant.
     pub fn begin_file(&self, tenant: &BackupTenant) -> Result<RestoredFile, RestoreError> {
-        Ok(RestoredFile(self.blobs.begin(&id_of(tenant)?)?))
+        Ok(RestoredFile(self.blobs.begin_replica(&id_of(tenant)?)?))
     }
 
     /// Checks that each tenant has the events of the backup's point, and makes the directory that of a node.
@@ -314,7 +321,7 @@ impl RestoredFile {
 
     /// Keeps it, if it has this digest.
     pub fn finish(self, digest: &Digest) -> Result<(), RestoreError> {
-        Ok(self.0.finish_as(digest).map(drop)?)
+        Ok(self.0.finish_replica(digest)?)
     }
 }
 
