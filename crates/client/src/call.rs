@@ -356,8 +356,9 @@ impl Client {
             if !wait.is_zero() {
                 // Whole seconds, rounded up: a wait of zero would be no wait.
                 let seconds = wait.as_millis().div_ceil(1000);
-                let prefer = HeaderValue::try_from(format!("wait={seconds}")).ok();
-                headers.extend(prefer.map(|value| (HeaderName::from_static("prefer"), value)));
+                if let Ok(prefer) = HeaderValue::try_from(format!("wait={seconds}")) {
+                    headers.append(HeaderName::from_static("prefer"), prefer);
+                }
             }
             route.address(&mut headers);
             let transport = self.shared.pool.transport(route.at);

@@ -1,5 +1,6 @@
 //! Listing and counting artifacts.
 
+use http::HeaderValue;
 use plimsoll_wire::http::v1::{AttributeNames, AttributeValues, ProjectionPage, StatusGroups};
 
 use crate::call::{Call, Client};
@@ -84,6 +85,15 @@ impl ListQuery {
             push_query(&mut path, name, &value);
         }
         Ok(path)
+    }
+
+    fn page_call(&self, page: &PageQuery) -> Result<Call, Error> {
+        let mut path = self.path("/projections")?;
+        if let Some(order) = self.order_parameter() {
+            push_query(&mut path, "order", &order);
+        }
+        page.push_to(&mut path);
+        Ok(large_read(path))
     }
 
     fn order_parameter(&self) -> Option<String> {
@@ -183,12 +193,17 @@ impl Client {
     /// # Errors
     /// The request was rejected, or the retries are exhausted.
     pub async fn list(&self, query: &ListQuery, page: &PageQuery) -> Result<ProjectionPage, Error> {
-        let mut path = query.path("/projections")?;
-        if let Some(order) = query.order_parameter() {
-            push_query(&mut path, "order", &order);
-        }
-        page.push_to(&mut path);
-        self.call_json(&self.positioned(large_read(path))).await
+        self.call_json(&self.positioned(query.page_call(page)?)).await
+    }
+
+    /// The same, where most items also have their refs. Read the others with [`Client::projection`]. Nodes before 0.2.0 list no refs.
+    ///
+    /// # Errors
+    /// The request was rejected, or the retries are exhausted.
+    pub async fn list_with_refs(&self, query: &ListQuery, page: &PageQuery) -> Result<ProjectionPage, Error> {
+        let mut call = query.page_call(page)?;
+        call.headers.insert("prefer", HeaderValue::from_static("return=representation"));
+        self.call_json(&self.positioned(call)).await
     }
 
     /// Counts the artifacts that match by the groups of their statuses.

@@ -13,7 +13,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use plimsoll_tests::cli::{Background, run, text};
+use plimsoll_tests::cli::{Background, run, run_with, text};
 use plimsoll_tests::cluster::until;
 use plimsoll_tests::node::{Node, Start, TOKEN, binary};
 use plimsoll_tests::trace::{pending, resolved, transition};
@@ -96,6 +96,29 @@ fn a_file_follows_the_store_and_a_copy_of_its_rows_is_equal() {
     let kinds: Vec<String> = rows(&database).into_iter().filter(|row| row.contains("acme/")).collect();
     assert!(kinds.len() == 2 && kinds.iter().all(|row| row.matches("Null").count() == 4), "{kinds:?}");
     assert!(accepted["updated_at"].as_str() > Some(&before));
+}
+
+#[test]
+fn a_comparison_reads_only_artifacts_with_many_refs_by_themselves() {
+    let (node, data) = node();
+    let file = data.path().join("mirror.db");
+    let ids = Vec::from_iter((0..2_100).map(|number| format!("{number:04}")));
+    let lines = Vec::from_iter(ids.iter().map(|id| transition(id, id, "draft", &[pending("k")]).to_string()));
+    assert_eq!(run_with(&node.url, &["artifacts", "import", "-"], &lines.join("\n")).code, 0);
+    post(&node, &transition("1500", "more", "draft", &["a", "b", "c", "d"].map(pending)));
+    let changed = || attributes::once(&node, &file).json()["changed"].clone();
+    let requests = || node.metric("plimsoll_http_requests_total");
+    let before = requests();
+    assert_eq!(changed(), 2_100);
+    assert!(requests() - before < 100.0);
+    let database = Connection::open(&file).unwrap();
+    let refs = || database.query_row("SELECT count(kind) FROM artifact_produced_refs", [], |row| row.get::<_, i64>(0));
+    assert_eq!((refs(), changed()), (Ok(2_104), 0.into()));
+    // The ends of a page, and of the list.
+    for id in ["0999", "1000", "2099"] {
+        retire(&node, id);
+    }
+    assert_eq!((changed(), refs()), (3.into(), Ok(2_101)));
 }
 
 fn occurred_at(database: &Connection, artifact: &str) -> Option<String> {

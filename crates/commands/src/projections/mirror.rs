@@ -1,7 +1,8 @@
 //! `plimsoll artifacts mirror`: keeps the projections of a store in a SQLite file.
 //!
 //! The change feed tells which artifacts have changed. Each is read whole then, at the position of its event, and replaces its rows in
-//! one transaction: so no reader sees half of a transition. Where changes were missed, the listing is compared with the file.
+//! one transaction: so no reader sees half of a transition. Where changes were missed, the listing is compared with the file. It has most
+//! artifacts whole, so only the others are read one by one.
 
 mod database;
 mod migrations;
@@ -9,14 +10,14 @@ mod origin;
 mod scrubbing;
 mod statements;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use plimsoll_client::wire::http::v1::ProjectionSummary;
+use plimsoll_client::wire::http::v1::{Projection, ProjectionSummary};
 use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{
     ChangeEvent, Changes, ChangesQuery, Client, Error, FreshnessTracker, ListQuery, PageQuery, is_portable,
@@ -56,6 +57,9 @@ const TOKEN_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// How long it waits for the answer. The feed reports a node that does not answer.
 const TOKEN_CHECK_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The artifacts to write, each with its state if the listing had that.
+type Wanted = BTreeMap<String, Option<Box<Projection>>>;
 
 /// What `mirror` takes.
 #[derive(Debug, Args)]
@@ -191,7 +195,8 @@ impl Mirror<'_> {
                 print_changed("is up to date", changed, printer)?;
             // Even without a change, the position must not pass those that a feed with other rights has left out.
             } else if !artifacts.is_empty() || self.try_to_confirm(&source).await? {
-                let found = warnings.while_reading(self.read(&source, artifacts)).await?;
+                let wanted = artifacts.into_iter().map(|artifact| (artifact, None)).collect();
+                let found = warnings.while_reading(self.read(&source, wanted)).await?;
                 self.database.write_and_advance(&found, &changes)?;
                 self.scrubber.scrub_if_due(&mut self.database)?;
             }
@@ -245,15 +250,22 @@ impl Mirror<'_> {
     }
 
     /// Reads artifacts, and then makes sure that the token has still meant the file's tenant.
-    async fn read(&mut self, source: &Source, artifacts: BTreeSet<String>) -> Result<Vec<Found>, Failure> {
-        if artifacts.is_empty() {
+    async fn read(&mut self, source: &Source, wanted: Wanted) -> Result<Vec<Found>, Failure> {
+        if wanted.is_empty() {
             return Ok(Vec::new());
         }
         let access = self.database.origin()?.access;
-        let is_readable = |artifact: &String| access.as_ref().is_some_and(|access| access.covers(artifact));
-        let (readable, others): (BTreeSet<_>, _) = artifacts.into_iter().partition(is_readable);
-        let mut found = source.read(readable).await?;
-        found.extend(others.into_iter().map(|artifact| (artifact, State::Unknown)));
+        let (mut found, mut unread) = (Vec::new(), Vec::new());
+        for (artifact, listed) in wanted {
+            match listed {
+                _ if !access.as_ref().is_some_and(|access| access.covers(&artifact)) => {
+                    found.push((artifact, State::Unknown))
+                }
+                Some(projection) => found.push((artifact, State::Projected(projection))),
+                None => unread.push(artifact),
+            }
+        }
+        found.extend(source.read(unread).await?);
         self.confirm(source, &Access::ask(&source.client).await?)?;
         Ok(found)
     }
@@ -277,7 +289,7 @@ impl Mirror<'_> {
         loop {
             let page = source
                 .client
-                .list(&ListQuery::default(), &query)
+                .list_with_refs(&ListQuery::default(), &query)
                 .await
                 .map_err(Failure::request("list the artifacts"))?;
             let last = page.items.last().map(|last| last.artifact_id.clone());
@@ -286,9 +298,9 @@ impl Mirror<'_> {
             let is_new = |item: &ProjectionSummary| {
                 known.remove(&item.artifact_id).flatten().as_ref() != Some(&item.committed_version)
             };
-            let mut differing: BTreeSet<String> =
-                page.items.into_iter().filter(is_new).map(|item| item.artifact_id).collect();
-            let gone = known.into_iter().filter(|(_, token)| token.is_some()).map(|(artifact, _)| artifact);
+            let entry = |item: ProjectionSummary| (item.artifact_id.clone(), item.into_projection().map(Box::new));
+            let mut differing: Wanted = page.items.into_iter().filter(is_new).map(entry).collect();
+            let gone = known.into_iter().filter(|(_, token)| token.is_some()).map(|(artifact, _)| (artifact, None));
             differing.extend(gone);
             let found = self.read(&source, differing).await?;
             changed += self.database.write(&found, changes)?;
@@ -335,7 +347,7 @@ impl Source {
         Self { client, is_portable, cluster_id: changes.cluster_id().map(str::to_owned) }
     }
 
-    async fn read(&self, artifacts: BTreeSet<String>) -> Result<Vec<Found>, Failure> {
+    async fn read(&self, artifacts: Vec<String>) -> Result<Vec<Found>, Failure> {
         let reading = stream::iter(artifacts).map(|artifact| async move {
             let state = match self.client.projection(&artifact).await {
                 Ok(projection) => State::Projected(Box::new(projection)),

@@ -102,6 +102,21 @@ fn a_reader_that_blocks_the_removal_fails_the_run_and_the_next_run_makes_up_for_
 }
 
 #[test]
+fn a_new_file_is_not_rewritten_but_one_of_another_program_is() {
+    let (node, _data) = node();
+    let folder = tempfile::tempdir().unwrap();
+    let [new, other] = ["new.db", "other.db"].map(|name| folder.path().join(name));
+    let leave_bytes = "CREATE TABLE report (title); DROP TABLE report";
+    Connection::open(&other).unwrap().execute_batch(leave_bytes).unwrap();
+    let schema_versions = [new, other].map(|file| {
+        assert_eq!(once(&node, &file).code, 0);
+        Connection::open(&file).unwrap().query_row("PRAGMA schema_version", [], |row| row.get::<_, i64>(0)).unwrap()
+    });
+    // The two statements above each raise it by one, and so does `VACUUM`.
+    assert_eq!(schema_versions[1] - schema_versions[0], 3);
+}
+
+#[test]
 fn a_file_is_not_rewritten_for_a_change_that_replaces_no_value() {
     let (node, data) = node();
     let file = data.path().join("mirror.db");

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use plimsoll_client::wire::http::v1::{ProducedRef, Projection, ProjectionSummary, RefName};
 use plimsoll_client::{Changes, UnixNanos, is_older};
-use rusqlite::types::{Null, Value as SqlValue};
+use rusqlite::types::Value as SqlValue;
 use rusqlite::{Connection, ErrorCode, OptionalExtension as _, Transaction, TransactionBehavior, ffi, params};
 use serde_json::Value as Json;
 
@@ -75,7 +75,8 @@ impl Database {
     /// Opens a file, and makes its tables where they are not there.
     pub(super) fn open(file: &Path) -> Result<Self, Failure> {
         let cannot = |error| cannot("open", file, &error);
-        if !file.exists() {
+        let is_new = !file.exists();
+        if is_new {
             // SQLite gives its journal and its write-ahead log the mode of the file. If the file cannot be created, SQLite says why.
             drop(File::options().append(true).create(true).mode(0o600).open(file));
         }
@@ -83,7 +84,15 @@ impl Database {
         connection.busy_timeout(BUSY_MAX).map_err(cannot)?;
         connection.pragma_update(None, "secure_delete", true).map_err(cannot)?;
         let mut database = Self { connection, file: file.to_owned(), opened: None };
-        database.change(migrate)?;
+        database.change(|transaction| {
+            migrate(transaction)?;
+            // A file that has never had a row has no bytes to remove.
+            if is_new && read(transaction, TENANT)?.is_none() {
+                note(transaction, SCRUBBED, Some("yes"))
+            } else {
+                Ok(())
+            }
+        })?;
         database.opened = inode(file);
         Ok(database)
     }
@@ -181,9 +190,10 @@ impl Database {
         up_to: Option<&str>,
     ) -> Result<BTreeMap<String, Option<String>>, Failure> {
         self.within(TransactionBehavior::Deferred, |transaction| {
+            // A blob is greater than any text. With an `OR` instead, SQLite would read to the end of the table each time.
             let mut rows = transaction.prepare_cached(
                 "SELECT artifact_id, committed_version FROM artifact_projections
-                 WHERE artifact_id > ?1 AND (?2 IS NULL OR artifact_id <= ?2)",
+                 WHERE artifact_id > ?1 AND artifact_id <= coalesce(?2, x'')",
             )?;
             let is_unfilled = read(transaction, UNFILLED)?.is_some();
             let usable = |token: String| if is_unfilled { String::new() } else { token };
@@ -354,17 +364,23 @@ fn note(transaction: &Transaction<'_>, name: &str, value: Option<&str>) -> rusql
 /// A status as SQLite shows it whole: it takes a zero byte for the end of a text, and a line feed looks like another row. Old statuses may
 /// have them.
 fn without_control(status: &str) -> String {
-    let escaped = |character: char| match character.is_control() {
-        true => character.escape_unicode().to_string(),
-        false => character.to_string(),
-    };
-    status.chars().map(escaped).collect()
+    let mut shown = String::with_capacity(status.len());
+    for character in status.chars() {
+        if character.is_control() { shown.extend(character.escape_unicode()) } else { shown.push(character) }
+    }
+    shown
 }
 
 fn apply_all(transaction: &Transaction<'_>, found: &[Found], feed: &Changes) -> rusqlite::Result<usize> {
     let complete_until = feed.complete_until().map(UnixNanos::to_text).unwrap_or_default();
+    let are_new = are_all_new(transaction, found)?;
     let mut written = 0;
     for (artifact, state) in found {
+        if are_new && let State::Projected(projection) = state {
+            put(transaction, projection)?;
+            written += 1;
+            continue;
+        }
         let before = erasable_values(transaction, artifact)?;
         written += usize::from(apply(transaction, artifact, state, &complete_until)?);
         if has_lost_any(transaction, artifact, &before)? {
@@ -372,6 +388,18 @@ fn apply_all(transaction: &Transaction<'_>, found: &[Found], feed: &Changes) -> 
         }
     }
     Ok(written)
+}
+
+/// Whether no table has a row from the first of these artifacts to the last. Then there is nothing to compare or to clear.
+fn are_all_new(transaction: &Transaction<'_>, found: &[Found]) -> rusqlite::Result<bool> {
+    let mut any_row = transaction.prepare_cached(
+        "SELECT 1 FROM artifact_projections WHERE artifact_id BETWEEN ?1 AND ?2
+         UNION ALL SELECT 1 FROM artifact_produced_refs WHERE artifact_id BETWEEN ?1 AND ?2
+         UNION ALL SELECT 1 FROM artifact_attributes WHERE artifact_id BETWEEN ?1 AND ?2
+         UNION ALL SELECT 1 FROM plimsoll_mirror_retired WHERE artifact_id BETWEEN ?1 AND ?2",
+    )?;
+    let artifacts = || found.iter().map(|(artifact, _)| artifact);
+    Ok(!any_row.exists([artifacts().min(), artifacts().max()])?)
 }
 
 /// Writes what a node has said of an artifact, unless that node is behind the file. Returns whether a row was written.
@@ -389,7 +417,12 @@ fn apply(transaction: &Transaction<'_>, artifact: &str, state: &State, complete_
     match state {
         State::Projected(projection) if is_outdated(&projection.committed_version) => Ok(false),
         State::Retired(Some(version)) if is_outdated(version) => Ok(false),
-        State::Projected(projection) => replace(transaction, projection).map(|()| true),
+        State::Projected(projection) => {
+            put(transaction, projection)?;
+            clear_other_refs(transaction, artifact, &projection.produced_refs)?;
+            clear_other_attributes(transaction, artifact, &projection.attributes)?;
+            Ok(true)
+        }
         State::Retired(Some(version)) => {
             let put = "INSERT OR REPLACE INTO plimsoll_mirror_retired (artifact_id, version) VALUES (?1, ?2)";
             transaction.execute(put, [artifact, version])?;
@@ -402,7 +435,7 @@ fn apply(transaction: &Transaction<'_>, artifact: &str, state: &State, complete_
 
 // Rows are never replaced as a whole: SQLite would remove the old one first, and with it what others have attached to it. Columns are named,
 // as users may add some of their own. A value that stays is never cleared in between, as their triggers would take it for gone.
-fn replace(transaction: &Transaction<'_>, projection: &Projection) -> rusqlite::Result<()> {
+fn put(transaction: &Transaction<'_>, projection: &Projection) -> rusqlite::Result<()> {
     let Projection {
         artifact_id, transition_id, committed_version, updated_at, occurred_at, since, title, url, ..
     } = projection;
@@ -430,18 +463,12 @@ fn replace(transaction: &Transaction<'_>, projection: &Projection) -> rusqlite::
     put_attributes(transaction, artifact_id, &projection.attributes)
 }
 
-/// Writes the refs of an artifact, and clears its others.
 fn put_refs(
     transaction: &Transaction<'_>,
     artifact: &str,
     refs: &[ProducedRef],
     removed: &[RefName],
 ) -> rusqlite::Result<()> {
-    let mut known = transaction.prepare_cached(
-        "SELECT target_repo, idempotency_key FROM artifact_produced_refs WHERE artifact_id = ?1 AND kind IS NOT NULL",
-    )?;
-    let mut gone: BTreeSet<(String, String)> =
-        known.query_map([artifact], |row| Ok((row.get(0)?, row.get(1)?)))?.collect::<Result<_, _>>()?;
     let mut put = transaction.prepare_cached(
         "INSERT INTO artifact_produced_refs
          (artifact_id, target_repo, idempotency_key, kind, number, url, created_at, is_removed)
@@ -460,30 +487,36 @@ fn put_refs(
         };
         let is_removed = removed.iter().any(|other| other.target_repo == *repository && other.idempotency_key == *key);
         put.execute(params![artifact, repository, key, kind, number, url, created_at, is_removed])?;
-        gone.remove(&(repository.clone(), key.clone()));
-    }
-    for (repository, key) in gone {
-        put.execute(params![artifact, repository, key, Null, Null, Null, Null, false])?;
     }
     Ok(())
 }
 
-/// Writes the attributes of an artifact, and clears its others.
+fn clear_other_refs(transaction: &Transaction<'_>, artifact: &str, refs: &[ProducedRef]) -> rusqlite::Result<()> {
+    let mut known = transaction.prepare_cached(
+        "SELECT target_repo, idempotency_key FROM artifact_produced_refs WHERE artifact_id = ?1 AND kind IS NOT NULL",
+    )?;
+    let names =
+        known.query_map([artifact], |row| Ok(RefName::new(row.get::<_, String>(0)?, row.get::<_, String>(1)?)))?;
+    let names: BTreeSet<RefName> = names.collect::<Result<_, _>>()?;
+    for gone in names.difference(&refs.iter().map(RefName::from).collect()) {
+        let mut clear = transaction.prepare_cached(
+            "UPDATE artifact_produced_refs SET kind = NULL, number = NULL, url = NULL, created_at = NULL, is_removed = 0
+             WHERE artifact_id = ?1 AND target_repo = ?2 AND idempotency_key = ?3",
+        )?;
+        clear.execute([artifact, &gone.target_repo, &gone.idempotency_key])?;
+    }
+    Ok(())
+}
+
 fn put_attributes(
     transaction: &Transaction<'_>,
     artifact: &str,
     attributes: &BTreeMap<String, Json>,
 ) -> rusqlite::Result<()> {
-    let mut known = transaction
-        .prepare_cached("SELECT name FROM artifact_attributes WHERE artifact_id = ?1 AND kind IS NOT NULL")?;
-    let names: Vec<String> = known.query_map([artifact], |row| row.get(0))?.collect::<Result<_, _>>()?;
     let mut put = transaction.prepare_cached(
         "INSERT INTO artifact_attributes (artifact_id, name, kind, value) VALUES (?1, ?2, ?3, ?4)
          ON CONFLICT DO UPDATE SET kind = excluded.kind, value = excluded.value",
     )?;
-    for gone in names.iter().filter(|name| !attributes.contains_key(*name)) {
-        put.execute(params![artifact, gone, Null, Null])?;
-    }
     for (name, value) in attributes {
         let (kind, value) = match value {
             Json::String(text) => ("string", SqlValue::Text(text.clone())),
@@ -492,6 +525,23 @@ fn put_attributes(
             list => ("list", SqlValue::Text(list.to_string())),
         };
         put.execute(params![artifact, name, kind, value])?;
+    }
+    Ok(())
+}
+
+fn clear_other_attributes(
+    transaction: &Transaction<'_>,
+    artifact: &str,
+    attributes: &BTreeMap<String, Json>,
+) -> rusqlite::Result<()> {
+    let mut known = transaction
+        .prepare_cached("SELECT name FROM artifact_attributes WHERE artifact_id = ?1 AND kind IS NOT NULL")?;
+    let names: Vec<String> = known.query_map([artifact], |row| row.get(0))?.collect::<Result<_, _>>()?;
+    for gone in names.iter().filter(|name| !attributes.contains_key(*name)) {
+        let mut clear = transaction.prepare_cached(
+            "UPDATE artifact_attributes SET kind = NULL, value = NULL WHERE artifact_id = ?1 AND name = ?2",
+        )?;
+        clear.execute([artifact, gone])?;
     }
     Ok(())
 }
@@ -512,8 +562,8 @@ fn retire(transaction: &Transaction<'_>, artifact: &str) -> rusqlite::Result<boo
          committed_version = NULL, updated_at = ?2 WHERE artifact_id = ?1",
         params![artifact, after],
     )?;
-    put_refs(transaction, artifact, &[], &[])?;
-    put_attributes(transaction, artifact, &BTreeMap::new())?;
+    clear_other_refs(transaction, artifact, &[])?;
+    clear_other_attributes(transaction, artifact, &BTreeMap::new())?;
     Ok(true)
 }
 

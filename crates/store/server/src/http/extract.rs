@@ -23,4 +23,4 @@ pub(crate) use mistaken_version::explain_if_match;
 pub use parameters::{NoQuery, Parameters, Query, Texts, any_text, number, optional_header, path, time, true_or_false};
 pub(crate) use percent::segment_text;
 pub use request_preferences::{IDEMPOTENCY_KEY, RESPOND_ASYNC, Wait, preferred_wait, prefers_async, wants_latest};
-pub(crate) use request_preferences::{PREFER, keeps_order, wanted_ack};
+pub(crate) use request_preferences::{PREFER, keeps_order, prefers_whole_items, wanted_ack};

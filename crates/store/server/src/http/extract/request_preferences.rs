@@ -46,6 +46,11 @@ pub fn prefers_async(headers: &HeaderMap) -> bool {
     preferences(headers).any(|preference| preference.trim().eq_ignore_ascii_case(RESPOND_ASYNC))
 }
 
+/// Whether a client wants the items of a list whole.
+pub(crate) fn prefers_whole_items(headers: &HeaderMap) -> bool {
+    preferences(headers).any(|preference| preference.trim().eq_ignore_ascii_case("return=representation"))
+}
+
 /// Without their parameters.
 fn preferences(headers: &HeaderMap) -> impl Iterator<Item = &str> {
     let lines = headers.get_all(PREFER).iter().filter_map(|line| line.to_str().ok());

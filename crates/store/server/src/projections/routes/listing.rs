@@ -1,5 +1,7 @@
 //! `GET /projections`.
 
+use std::borrow::Cow;
+
 use axum::response::{IntoResponse as _, Response};
 use data_encoding::BASE64URL_NOPAD;
 use http::{HeaderMap, header};
@@ -14,10 +16,11 @@ use super::accepted_write::updated_at;
 use super::filter_warnings::FilterCheck;
 use super::filters::{Filters, Prefix, Selected, Selecting};
 use super::past::{PastTime, unknown_past};
-use super::position::{AtLeast, PreferWait};
+use super::position::AtLeast;
+use super::projection::produced_refs;
 use crate::http::app::App;
 use crate::http::error::ApiError;
-use crate::http::extract::{ProjectionReader, Query};
+use crate::http::extract::{ProjectionReader, Query, prefers_whole_items};
 use crate::http::page::{self, List, Paging};
 use crate::http::response::{APPLICATION_JSON, CACHE_CONTROL};
 use crate::parameters;
@@ -25,6 +28,8 @@ use crate::problems;
 
 /// What the JSON of a page begins with.
 const BEFORE_ITEMS: &[u8] = br#"{"items":["#;
+
+type EncodeRow = fn(&Row) -> Cow<'_, [u8]>;
 
 parameters! {
     pub(super) struct Arrangement in Query {
@@ -55,7 +60,9 @@ problems! {
         PastTime,
         Paging,
         AtLeast,
-        PreferWait,
+        ("Prefer" = Option<String>, Header, example = "wait=5",
+            description = "`wait=N`: the longest time to wait for `position`, in seconds, at most 50. `return=representation`: most items \
+                also get `produced_refs` and `occurred_at`, unless the request has `as_of`."),
     ),
     responses((status = 200, description = "A page of the list.", body = ProjectionPage), OfProjectionList),
 )]
@@ -69,10 +76,17 @@ pub(super) async fn list_projections(
     let order = arrangement.order.unwrap_or(ListOrder::BY_ID);
     let after = paging.after(list_of(&order), |name| decode_place(&order, name))?;
     let request = PageRequest { order, after, limit: paging.limit() };
-    at_least.then(&app, (&selected.caller, &headers), read_page(&app, &selected, &request)).await
+    let has_refs = prefers_whole_items(&headers) && selected.filter.as_of.is_none();
+    let encode = if has_refs { json_with_refs } else { json_without_refs };
+    at_least.then(&app, (&selected.caller, &headers), read_page(&app, &selected, &request, encode)).await
 }
 
-async fn read_page(app: &App, selected: &Selected, request: &PageRequest) -> Result<Response, ApiError> {
+async fn read_page(
+    app: &App,
+    selected: &Selected,
+    request: &PageRequest,
+    encode: EncodeRow,
+) -> Result<Response, ApiError> {
     let Selected { caller, filter } = selected;
     let page = app.projections.list(&caller.tenant, filter, request.clone()).await?;
     let mut warnings = Vec::new();
@@ -93,29 +107,39 @@ async fn read_page(app: &App, selected: &Selected, request: &PageRequest) -> Res
         warnings,
         filter_groups: groups.map(|filter| (filter.spelling.clone(), filter.group.clone())).collect(),
     };
-    Ok(page_response(&page.items, &without_items))
+    Ok(page_response(&page.items, encode, &without_items))
 }
 
 /// A row keeps its JSON for later pages, so the rows are joined as bytes.
-fn page_response(rows: &[impl AsRef<Row>], without_items: &ProjectionPage) -> Response {
+fn page_response(rows: &[impl AsRef<Row>], encode: EncodeRow, without_items: &ProjectionPage) -> Response {
     let rest = serde_json::to_vec(without_items).expect("texts and numbers are JSON");
     let rest = rest.strip_prefix(BEFORE_ITEMS).expect("the items are the first field");
-    let rows = Vec::from_iter(rows.iter().map(|row| row.as_ref().encoded(row_json)));
+    let rows = Vec::from_iter(rows.iter().map(|row| encode(row.as_ref())));
     let mut body =
         Vec::with_capacity(BEFORE_ITEMS.len() + rows.iter().map(|row| row.len() + 1).sum::<usize>() + rest.len());
     body.extend(BEFORE_ITEMS);
     for (place, row) in rows.into_iter().enumerate() {
         body.extend((place > 0).then_some(b','));
-        body.extend(row);
+        body.extend_from_slice(&row);
     }
     body.extend(rest);
     ([(header::CONTENT_TYPE, APPLICATION_JSON), (header::CACHE_CONTROL, CACHE_CONTROL)], body).into_response()
 }
 
-fn row_json(summary: &Summary) -> Vec<u8> {
+fn json_without_refs(row: &Row) -> Cow<'_, [u8]> {
+    row.encoded(|summary| json_of(&item(summary))).into()
+}
+
+fn json_with_refs(row: &Row) -> Cow<'_, [u8]> {
+    let Some(refs) = &row.refs else { return json_without_refs(row) };
+    let occurred_at = row.winner.place.occurred_at().map(UnixNanos::to_text);
+    json_of(&ProjectionSummary { occurred_at, produced_refs: Some(produced_refs(refs)), ..item(row) }).into()
+}
+
+fn item(summary: &Summary) -> ProjectionSummary {
     let Summary { artifact, winner, metadata, token } = summary;
     let token = token.to_text();
-    let row = ProjectionSummary {
+    ProjectionSummary {
         artifact_id: artifact.as_str().to_owned(),
         group: status_group(winner.status.as_str()),
         since: winner.since().to_text(),
@@ -126,9 +150,14 @@ fn row_json(summary: &Summary) -> Vec<u8> {
         transition_id: winner.transition.as_str().to_owned(),
         updated_at: updated_at(&token).to_owned(),
         committed_version: token,
-    };
+        occurred_at: None,
+        produced_refs: None,
+    }
+}
+
+fn json_of(item: &ProjectionSummary) -> Vec<u8> {
     let mut json = Vec::with_capacity(512);
-    serde_json::to_writer(&mut json, &row).expect("texts and numbers are JSON");
+    serde_json::to_writer(&mut json, item).expect("texts and numbers are JSON");
     json
 }
 

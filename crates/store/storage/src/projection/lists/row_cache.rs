@@ -8,8 +8,9 @@ use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 use plimsoll_domain::id::ArtifactId;
+use plimsoll_domain::projection::{ProducedRef, Resolution};
 use plimsoll_wire::record::RecordError;
-use plimsoll_wire::record::v2::ScannedHead;
+use plimsoll_wire::record::v2::{ScannedHead, StoredHead, StoredRefs};
 use quick_cache::Weighter;
 use quick_cache::unsync::{Cache, DefaultLifecycle};
 
@@ -26,6 +27,8 @@ const ATTRIBUTE_BYTES: usize = 64;
 #[derive(Debug)]
 pub struct Row {
     summary: Summary,
+    /// All its refs, by key. `None` if they are too many for its head, or one of them is removed.
+    pub refs: Option<Vec<ProducedRef>>,
     /// The size of its attributes and marks.
     pub(super) named_bytes: usize,
     encoded: OnceLock<Box<[u8]>>,
@@ -39,10 +42,16 @@ struct RowBytes;
 impl Row {
     /// `None` if the artifact is not projected.
     pub(super) fn decode(id: &str, head: ScannedHead<'_>) -> Result<Option<Self>, RecordError> {
-        let projection = head.into_whole()?.projection;
+        let StoredHead { projection, refs, .. } = head.into_whole()?;
         let named_bytes = projection.registers.named_bytes();
-        let summary = Summary::of(ArtifactId::parse(id)?, projection);
-        Ok(summary.map(|summary| Self { summary, named_bytes, encoded: OnceLock::new() }))
+        let Some(summary) = Summary::of(ArtifactId::parse(id)?, projection) else { return Ok(None) };
+        let refs = match refs {
+            StoredRefs::Here(refs) if summary.metadata.ref_marks.is_empty() => {
+                Some(refs.into_iter().map(|(key, state)| ProducedRef::of(key, state)).collect())
+            }
+            _ => None,
+        };
+        Ok(Some(Self { summary, refs, named_bytes, encoded: OnceLock::new() }))
     }
 
     /// The row as the API sends it. `encode` is called only once, so all callers must pass the same function.
@@ -91,8 +100,14 @@ impl Weighter<u64, Arc<Row>> for RowBytes {
         let title = metadata.title.as_ref().map_or(0, |title| title.as_str().len());
         let url = metadata.url.as_ref().map_or(0, |url| url.as_str().len());
         let values = metadata.attributes.values().flatten().map(|value| 1 + value.texts().count() / 2).sum::<usize>();
-        // Each text is there twice.
-        (ROW_BYTES + values * ATTRIBUTE_BYTES + 2 * (row.artifact.as_str().len() + title + url + row.named_bytes))
-            as u64
+        let of_ref = |ProducedRef { key, resolution }: &ProducedRef| {
+            size_of::<ProducedRef>() + key.text_bytes() + resolution.as_ref().map_or(0, Resolution::text_bytes)
+        };
+        let refs = row.refs.iter().flatten().map(of_ref).sum::<usize>();
+        // Each other text is there twice.
+        (ROW_BYTES
+            + refs
+            + values * ATTRIBUTE_BYTES
+            + 2 * (row.artifact.as_str().len() + title + url + row.named_bytes)) as u64
     }
 }

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::UnknownPast;
 use super::attributes::{AttributeValue, Attributes};
+use super::{ProducedRef, Projection, UnknownPast};
 
-/// An artifact in a list, without its refs.
+/// An artifact in a list, usually without its refs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ProjectionSummary {
     /// The artifact.
@@ -38,6 +38,35 @@ pub struct ProjectionSummary {
     pub committed_version: String,
     /// The time of the version.
     pub updated_at: String,
+    /// When the transition happened, if a writer gave a time before its first acceptance. Only beside `produced_refs`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(format = DateTime, nullable = false)]
+    pub occurred_at: Option<String>,
+    /// All its refs, none of which is removed. Only with `Prefer: return=representation`, and not for an artifact with many refs or a
+    /// removed one. Read such an artifact by itself.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub produced_refs: Option<Vec<ProducedRef>>,
+}
+
+impl ProjectionSummary {
+    /// The artifact as a read of it alone gives it. `None` if the list has left out its refs.
+    pub fn into_projection(self) -> Option<Projection> {
+        Some(Projection {
+            produced_refs: self.produced_refs?,
+            removed_refs: Vec::new(),
+            artifact_id: self.artifact_id,
+            status: self.status,
+            transition_id: self.transition_id,
+            occurred_at: self.occurred_at,
+            since: self.since,
+            title: self.title,
+            url: self.url,
+            attributes: self.attributes,
+            committed_version: self.committed_version,
+            updated_at: self.updated_at,
+        })
+    }
 }
 
 /// A page of the list.

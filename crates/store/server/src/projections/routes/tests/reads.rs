@@ -154,6 +154,39 @@ async fn a_list_is_ordered_and_filtered() {
 }
 
 #[tokio::test]
+async fn a_list_that_is_preferred_whole_has_what_a_read_of_each_artifact_gives_or_no_refs() {
+    let node = Node::new();
+    let many = Vec::from_iter((0..5).map(|number| pending(&number.to_string())));
+    for (artifact, refs) in
+        [("few", vec![pending("b"), pending("a")]), ("many", many), ("none", vec![]), ("removed", vec![pending("a")])]
+    {
+        let mut post = transition_of(artifact, artifact, "draft");
+        post["produced_refs"] = refs.into();
+        post["occurred_at"] = "2020-01-01T00:00:00Z".into();
+        post["title"] = "A title".into();
+        post["attributes"] = json!({"owner": "ann"});
+        assert_eq!(node.post(&post).await.status, 201);
+    }
+    let resolution = json!({"artifact_id": "few", "transition_id": "t-1", "produced_refs": [resolved("b", 7)]});
+    let removal = json!({"artifact_id": "removed", "transition_id": "t-2", "produced_refs": [],
+        "removed_refs": [{"target_repo": "acme/web", "idempotency_key": "a"}]});
+    for post in [resolution, removal] {
+        assert_eq!(node.post(&post).await.status, 201);
+    }
+    let list = async |uri: &str, prefer: &str| {
+        let page = node.send(get(uri).header("prefer", prefer)).await;
+        let page: plimsoll_wire::http::v1::ProjectionPage = serde_json::from_slice(&page.body).unwrap();
+        Vec::from_iter(page.items.into_iter().filter_map(|item| Some(json!(item.into_projection()?))))
+    };
+    let expected = [node.send(get("/projections/few")).await.json(), node.send(get("/projections/none")).await.json()];
+    for uri in ["/projections", "/projections?order=title"] {
+        assert_eq!(list(uri, "wait=5, return=representation").await, expected);
+        assert!(list(uri, "wait=5").await.is_empty());
+    }
+    assert!(list("/projections?as_of=2021-01-01T00:00:00Z", "return=representation").await.is_empty());
+}
+
+#[tokio::test]
 async fn cursors_come_in_bulk() {
     let node = Node::new();
     let token = node.accept("a", "t", "s").await;
