@@ -47,6 +47,9 @@ use crate::projection::projections::Projections;
 /// A page is scanned if writes have overtaken this many attempts to read its rows. Two attempts are usually enough under any load.
 const ATTEMPTS_MAX: usize = 32;
 
+/// A later page with such a limit is taken for a part of a pass through a whole list.
+const PASS_LIMIT_MIN: usize = 500;
+
 /// One read, with all that it needs to continue in a task of its own.
 struct Read {
     projections: Projections,
@@ -140,6 +143,7 @@ impl Read {
     /// if too many deleted artifacts lie in its range.
     ///
     /// An index that exists already is preferred, because the engine may walk through every recent version of each head in the range.
+    /// A pass through a whole list is the exception: few of its rows are cached, and looking each one up takes longer than the walk.
     async fn page_of_range(&self, request: &PageRequest) -> Result<Option<ListPage>, ReadError> {
         let filter = &self.filter;
         let is_plain = !filter.has_any_for_content() && !filter.conditions.has_any_for_status();
@@ -149,7 +153,8 @@ impl Read {
         }
         let indexes = &self.projections.indexes;
         let tenant = indexes.tenant(&self.tenant);
-        if tenant.has_base() {
+        let is_pass = request.after.is_some() && request.limit >= PASS_LIMIT_MIN;
+        if tenant.has_base() && !is_pass {
             return Ok(None);
         }
         if request.after.is_none() {

@@ -95,6 +95,17 @@ async fn a_tenant_that_keeps_reading_plain_pages_gets_an_index_but_one_pass_buil
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_pass_in_large_pages_by_id_reads_ranges_although_there_is_an_index() {
+    let (store, _) = open(1 << 26);
+    let ids = Vec::from_iter((0..1_200).map(|number| format!("{number:04}")));
+    let posts = ids.iter().map(|id| post(draft(id, id, "open"))).collect();
+    store.projections.enqueue(&store.tenant, &author(), posts, &Series::default()).await.unwrap().outcomes().await;
+    store.total(&store.tenant, ListFilter::default()).await;
+    assert_eq!(store.pages(ListFilter::default(), "id", 500).await.concat(), ids);
+    assert_eq!((store.statistics().indexed_reads, store.statistics().range_reads), (2, 2));
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_rows_of_a_board_enter_a_full_cache_and_outlast_a_pass_through_all_artifacts() {
     // The cache has room for about 3,000 rows.
     let (store, _) = open(96 << 20);

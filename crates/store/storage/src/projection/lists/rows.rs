@@ -28,6 +28,9 @@ const FOLLOWED_BYTES_MAX: usize = 8 << 20;
 /// Reading rows yields to other tasks after this many that were not in the cache.
 const YIELD_ROWS: usize = 128;
 
+/// A page of large artifacts ends early, so no more than this is read before its end is known.
+const READ_AHEAD_BYTES_MAX: usize = 1 << 20;
+
 #[derive(Debug, Clone)]
 pub struct PageRequest {
     pub order: ListOrder,
@@ -142,12 +145,29 @@ impl RowReader {
         let mut sequences = Vec::with_capacity(chosen.len());
         let mut overtaken_at = None;
         let mut decoded = 0;
-        for Chosen { id, sequence, .. } in chosen.iter().take(limit) {
+        let known = Vec::from_iter(chosen.iter().take(limit).map(|Chosen { id, sequence, .. }| {
+            let earlier = self.rows.get(id).filter(|(of_row, _)| of_row == sequence).map(|(_, row)| Arc::clone(row));
+            earlier.or_else(|| cache.get(*sequence, id))
+        }));
+        // In the order of their keys, neighbours share the engine's way to them.
+        let mut unknown = Vec::from_iter((0..known.len()).filter(|place| known[*place].is_none()));
+        unknown.sort_unstable_by_key(|place| &chosen[*place].id);
+        let mut records = vec![None; known.len()];
+        let mut bytes = 0;
+        for (count, place) in (1..).zip(unknown) {
+            if count % YIELD_ROWS == 0 {
+                tokio::task::yield_now().await;
+            }
+            bytes += records[place].insert(self.head(engine, tenant, &chosen[place])?).len();
+            if bytes > READ_AHEAD_BYTES_MAX {
+                break;
+            }
+        }
+        for ((one @ Chosen { id, sequence, .. }, known), record) in chosen.iter().zip(known).zip(records) {
             if page.is_full(limit) {
                 break;
             }
-            let earlier = self.rows.get(id).filter(|(of_row, _)| of_row == sequence).map(|(_, row)| Arc::clone(row));
-            let row = match earlier.or_else(|| cache.get(*sequence, id)) {
+            let row = match known {
                 Some(row) => row,
                 None => {
                     decoded += 1;
@@ -155,10 +175,7 @@ impl RowReader {
                         tokio::task::yield_now().await;
                     }
                     let missing = || ReadError::Dangling { sequence: *sequence };
-                    let record = match self.heads.get(id.as_bytes()) {
-                        Some(record) => record.to_vec(),
-                        None => engine.get(Table::Head, &layout::head_of_text(tenant, id))?.ok_or_else(missing)?,
-                    };
+                    let record = record.map_or_else(|| self.head(engine, tenant, one), Ok)?;
                     let head = v2::scan_head(&record)?;
                     if head.base.sequence != *sequence {
                         overtaken_at = overtaken_at.max(Some(head.base.sequence));
@@ -182,5 +199,13 @@ impl RowReader {
             artifact: last.artifact.clone(),
         });
         Ok(Attempt::Done(ListPage { items: page.items, next, unknown: UnknownArtifacts::default() }))
+    }
+
+    fn head(&self, engine: &dyn Engine, tenant: &TenantId, chosen: &Chosen) -> Result<Vec<u8>, ReadError> {
+        if let Some(record) = self.heads.get(chosen.id.as_bytes()) {
+            return Ok(record.to_vec());
+        }
+        let record = engine.get(Table::Head, &layout::head_of_text(tenant, &chosen.id))?;
+        record.ok_or(ReadError::Dangling { sequence: chosen.sequence })
     }
 }
