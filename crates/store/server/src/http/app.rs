@@ -137,20 +137,6 @@ impl App {
         self.cluster.as_ref().and_then(Cluster::awaited_cluster).map_or(Ok(()), |wait| Err(ApiError::not_ready(wait)))
     }
 
-    /// Refuses a request while a member speaks only earlier versions of the peer protocol.
-    pub fn require_protocol(&self, version: u16) -> Result<(), ApiError> {
-        let Some(cluster) = self.cluster.as_ref().filter(|cluster| cluster.has_member_before(version)) else {
-            return Ok(());
-        };
-        let members = cluster.members().into_iter();
-        let members = members.filter(|status| !status.is_gone && status.member.versions.newest < version);
-        let names = Vec::from_iter(members.map(|status| status.member.name())).join(", ");
-        Err(ApiError::new(
-            Kind::UpgradeNeeded,
-            format!("these members run a release that does not support this yet: {names}"),
-        ))
-    }
-
     pub(crate) fn is_unready_for_test(&self) -> bool {
         self.requests.is_unready.get().is_some_and(|is_unready| is_unready())
     }
