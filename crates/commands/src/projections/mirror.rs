@@ -259,7 +259,7 @@ impl Mirror<'_> {
         for (artifact, listed) in wanted {
             match listed {
                 _ if !access.as_ref().is_some_and(|access| access.covers(&artifact)) => {
-                    found.push((artifact, State::Unknown))
+                    found.push((artifact, State::Unknown));
                 }
                 Some(projection) => found.push((artifact, State::Projected(projection))),
                 None => unread.push(artifact),
