@@ -65,7 +65,7 @@ const MEASURES: [Measure; 35] = [
     ("writes", "posts, batches and a join, beside the previous release", writes::measure),
     ("copies", "posts that wait for a second copy, beside those that do not", copies::measure),
     ("distance", "round trips of each job with 200 ms between regions, beside etcd", distance::measure),
-    ("same-job", "durable posts with each engine, beside the same job in Redis and PostgreSQL", same_job::measure),
+    ("same-job", "durable posts and batches, beside the same job in Redis and PostgreSQL", same_job::measure),
     ("floor", "cursors and posts, beside a server that does the least possible work", floor::measure),
     ("cursors", "cursors with If-None-Match or an Origin, beside those without", cursors::measure),
     ("tokens", "cursors with a JWT, beside those with an API token", tokens::measure),

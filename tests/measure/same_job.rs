@@ -1,4 +1,4 @@
-//! Durable posts at one node, beside the same job in Redis and in PostgreSQL, on the same disk.
+//! Durable posts and batches at one node, beside the same job in Redis and in PostgreSQL, on the same disk.
 //!
 //! The job is to refuse a repeated transition id, to keep a history and a feed, to add the ref, and to give the artifact a new version.
 //! Each system is loaded by its own generator, and only the node has HTTP and JSON to parse.
@@ -25,6 +25,10 @@ const TIME: Duration = Duration::from_secs(3);
 const CONNECTIONS: u32 = 64;
 const ARTIFACTS: u32 = 100_000;
 
+/// The connections that send batches, and the lines of each batch. Redis gets as many commands in one pipeline.
+const BATCH_CONNECTIONS: u32 = 6;
+const BATCH_LINES: u32 = 1_000;
+
 /// About the size of a post.
 const BODY_BYTES: usize = 300;
 
@@ -34,6 +38,8 @@ struct Round {
     redis: f64,
     postgres: f64,
     sets: f64,
+    lines: f64,
+    redis_pipelined: f64,
     p999_ms_of_disk: f64,
     /// With one connection: the p50 of the default engine against that of Redis.
     latency_ratio: f64,
@@ -53,6 +59,8 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
             engines: nodes.iter().map(|node| posts(node, CONNECTIONS)).collect(),
             postgres: postgres.posts_per_second()?,
             sets: redis.sets(CONNECTIONS, 100_000)?.per_second,
+            lines: batches(&nodes[0]).per_second,
+            redis_pipelined: redis.pipelined_posts(BATCH_CONNECTIONS, BATCH_LINES, 180_000)?.per_second,
             p999_ms_of_disk: p999_of_syncs(folder.path()).map_err(|error| error.to_string())?,
             latency_ratio: posts(&nodes[0], 1).p50_ms / redis.posts(1, 5_000)?.p50_ms,
         });
@@ -76,6 +84,9 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
     }
     table.rate("fjall against Redis", against(0, |round| round.redis), "");
     table.rate("fjall against PostgreSQL", against(0, |round| round.postgres), "");
+    table.row("fjall: lines/s in batches", digits(of(&|round| round.lines)));
+    table.row("Redis, the Lua script in a pipeline: posts/s", digits(of(&|round| round.redis_pipelined)));
+    table.rate("fjall: batches against Redis with a pipeline", of(&|round| round.lines / round.redis_pipelined), "");
     let of_disk = of(&|round| round.p999_ms_of_disk);
     table.row("p99.9 of the disk alone, ms", digits(of_disk));
     table.cost("fjall: p99.9", of(&|round| round.engines[0].p999_ms), "ms");
@@ -91,11 +102,18 @@ fn prepared_node(folder: &Path, engine: &str) -> Result<Node, String> {
 }
 
 fn posts(node: &Node, connections: u32) -> Found {
+    bench(node, "post", &format!("--connections {connections}"))
+}
+
+fn batches(node: &Node) -> Found {
+    bench(node, "batch", &format!("--connections {BATCH_CONNECTIONS} --lines {BATCH_LINES}"))
+}
+
+fn bench(node: &Node, operation: &str, options: &str) -> Found {
     let seconds = TIME.as_secs();
-    let bench = format!(
-        "cluster bench post --max --connections {connections} --seconds {seconds} --warmup 0 --artifacts {ARTIFACTS}"
-    );
-    Found::in_report(&cli::run(&node.url, &Vec::from_iter(bench.split(' '))).json(), "post")
+    let bench =
+        format!("cluster bench {operation} {options} --max --seconds {seconds} --warmup 0 --artifacts {ARTIFACTS}");
+    Found::in_report(&cli::run(&node.url, &Vec::from_iter(bench.split(' '))).json(), operation)
 }
 
 /// Appends and syncs as much as a group of posts has, for a while. Returns milliseconds.

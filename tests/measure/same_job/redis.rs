@@ -41,16 +41,18 @@ impl Redis {
     }
 
     pub(super) fn posts(&self, connections: u32, requests: u32) -> Result<Figures, String> {
+        self.pipelined_posts(connections, 1, requests)
+    }
+
+    /// Each connection sends `at_once` posts before it reads their responses.
+    pub(super) fn pipelined_posts(&self, connections: u32, at_once: u32, requests: u32) -> Result<Figures, String> {
         let script = self.run("redis-cli", &["SCRIPT", "LOAD", include_str!("post.lua")])?;
         let before = self.feed_length()?;
         // As long as a UUID. Two runs may draw the same numbers.
         let id = format!("{before:012}{RANDOM}{RANDOM}");
         let arguments = [RANDOM, &ARTIFACTS.to_string(), &id, &format!("acme/web/{id}"), &"x".repeat(BODY_BYTES)];
-        let figures = self.benchmark(
-            connections,
-            requests,
-            &[["-r", "2000000000", "EVALSHA", &script, "0"], arguments].concat(),
-        )?;
+        let command = ["-P", &at_once.to_string(), "-r", "2000000000", "EVALSHA", &script, "0"];
+        let figures = self.benchmark(connections, requests, &[command.as_slice(), &arguments].concat())?;
         assert!(self.feed_length()? >= before + requests, "the script has not stored every transition");
         Ok(figures)
     }
