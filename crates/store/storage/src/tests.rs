@@ -62,6 +62,11 @@ const START: u64 = 1_776_881_051_000_000_000;
 /// The duration of a sync in paused time.
 const SYNC: Duration = Duration::from_millis(10);
 
+/// Makes a single write count as a large group, so that the writer decides the next one during its sync.
+const fn with_no_small_groups(options: &mut Options) {
+    options.group_writes_max = 8;
+}
+
 /// A store with its writer, on a clock that stands still unless it is told.
 struct Fixture {
     projections: Projections,

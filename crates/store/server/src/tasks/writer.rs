@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::thread;
 
 use plimsoll_storage::projection::Writer;
+use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
@@ -39,6 +40,7 @@ impl WriterTask {
         let mut tasks = JoinSet::new();
         match writing {
             Writing::Threads => {
+                let writer = writer.answer_on(Handle::current());
                 let run = move || {
                     writer.run();
                     // The receiver may be gone.

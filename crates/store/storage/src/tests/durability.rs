@@ -71,7 +71,7 @@ pub(super) fn gated() -> (Arc<Hooked>, Arc<Gate>) {
 #[tokio::test]
 async fn a_group_sees_the_unsynced_previous_group_and_readers_see_neither() {
     let (engine, gate) = gated();
-    let store = Fixture::on(Arc::clone(&engine) as Arc<dyn Engine>);
+    let store = Fixture::with(Arc::clone(&engine) as Arc<dyn Engine>, with_no_small_groups);
     let durable = store.accept(draft("spec", "t-1", "draft")).await;
     gate.close();
     let committed = async |sequence| {
@@ -98,6 +98,19 @@ async fn a_group_sees_the_unsynced_previous_group_and_readers_see_neither() {
     let whole = store.projections.projection(&store.tenant, &artifact("spec")).await.unwrap().unwrap();
     assert_eq!((whole.winner.status.as_str(), whole.refs.len()), ("merged", 1));
     assert!(whole.refs[0].resolution.is_some());
+}
+
+#[tokio::test(start_paused = true)]
+async fn all_posts_that_arrive_during_a_sync_share_the_next_one() {
+    let store = Fixture::paused(Arc::new(Memory::new()));
+    let began = tokio::time::Instant::now();
+    let post = async |number: u32| {
+        tokio::time::sleep(SYNC / 5 * number).await;
+        store.accept(draft("spec", &format!("t-{number}"), "open")).await;
+        began.elapsed()
+    };
+    let answered = tokio::join!(post(0), post(1), post(2), post(3), post(4));
+    assert_eq!(answered, (SYNC, 2 * SYNC, 2 * SYNC, 2 * SYNC, 2 * SYNC));
 }
 
 #[tokio::test]

@@ -13,7 +13,7 @@ const HOUR: Duration = Duration::from_secs(3_600);
 
 /// A store in paused time whose syncs wait while the sender has `true`.
 fn stalled() -> (Fixture, watch::Sender<bool>) {
-    let (store, writer) = Fixture::open(Arc::new(Memory::new()), 7, |_| {});
+    let (store, writer) = Fixture::open(Arc::new(Memory::new()), 7, with_no_small_groups);
     let (stall, is_stalled) = watch::channel(true);
     tokio::spawn(writer.run_as_tasks(move || {
         let mut is_stalled = is_stalled.clone();

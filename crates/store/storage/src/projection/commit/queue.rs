@@ -144,6 +144,10 @@ impl Budget {
         self.writes_left == 0
     }
 
+    pub(super) const fn writes_left(&self) -> usize {
+        self.writes_left
+    }
+
     /// Accounts for writes that were just decided.
     pub(super) fn spend(&mut self, writes: usize) {
         let is_late = self.deadline.is_some_and(|deadline| Instant::now() >= deadline);

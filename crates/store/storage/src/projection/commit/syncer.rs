@@ -8,6 +8,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 use plimsoll_domain::back_off::BackOff;
+use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
 
 use crate::engine::{Engine as _, EngineError};
@@ -36,6 +37,8 @@ pub(crate) struct Committed {
     pub(crate) needs_sync: bool,
     pub(crate) changed: Changed,
     pub(crate) decided: Vec<Decided>,
+    /// Dropped when the syncer is done with the group.
+    pub(crate) _in_flight: oneshot::Sender<()>,
 }
 
 /// A request whose work is decided, waiting for the sync.
@@ -56,6 +59,8 @@ impl Decided {
 pub(crate) struct Syncer {
     disk: Arc<Disk>,
     shared: Arc<Shared>,
+    /// See [`Writer::answer_on`](super::writer::Writer::answer_on).
+    runtime: Option<Handle>,
     /// Groups to publish after recovery, each with its sequence.
     unpublished: Vec<(u64, Changed)>,
     /// The back-off when the cause of a failure is unknown.
@@ -66,8 +71,8 @@ pub(crate) struct Syncer {
 }
 
 impl Syncer {
-    pub(crate) const fn new(disk: Arc<Disk>, shared: Arc<Shared>) -> Self {
-        Self { disk, shared, unpublished: Vec::new(), back_off: BACK_OFF, tried: None, logged_cause: None }
+    pub(crate) const fn new(disk: Arc<Disk>, shared: Arc<Shared>, runtime: Option<Handle>) -> Self {
+        Self { disk, shared, runtime, unpublished: Vec::new(), back_off: BACK_OFF, tried: None, logged_cause: None }
     }
 
     pub(crate) fn run(mut self, committed: &Receiver<Committed>) {
@@ -146,13 +151,20 @@ impl Syncer {
             match &synced {
                 Ok(_) => {
                     self.publish(sequence, changed);
-                    decided.into_iter().for_each(Decided::answer);
+                    self.answer(decided);
                 }
                 Err(failure) => {
                     self.unpublished.push((sequence, changed));
                     answer_failed(decided, *failure);
                 }
             }
+        }
+    }
+
+    fn answer(&self, decided: Vec<Decided>) {
+        match self.runtime.as_ref().filter(|_| decided.len() > 1) {
+            Some(runtime) => drop(runtime.spawn(async { decided.into_iter().for_each(Decided::answer) })),
+            None => decided.into_iter().for_each(Decided::answer),
         }
     }
 

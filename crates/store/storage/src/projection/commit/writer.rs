@@ -3,10 +3,10 @@
 //! The writer takes the waiting requests as one *group*. It decides their writes one by one over a [`Staging`], so that each sees the
 //! earlier ones, and commits them as one batch. Log, projection, refs, clock and usage therefore change together or not at all.
 //!
-//! A second thread, the *syncer*, makes committed groups durable, shows them to readers and answers. While the disk syncs one group, the
-//! writer decides the next. So a lone client waits for one sync, and sixty-four clients share one. The idea is from DeWitt et al.,
-//! "Implementation Techniques for Main Memory Database Systems" (SIGMOD 1984). In simulated time the two are tasks: see
-//! [`Writer::run_as_tasks`].
+//! A second thread, the *syncer*, makes committed groups durable, shows them to readers and answers. While the disk syncs a large group,
+//! the writer decides the next. During the sync of a small one, it lets requests gather. So a lone client waits for one sync, and
+//! sixty-four clients share one. The idea is from DeWitt et al., "Implementation Techniques for Main Memory Database Systems"
+//! (SIGMOD 1984). In simulated time the two are tasks: see [`Writer::run_as_tasks`].
 //!
 //! Nothing is answered or shown to readers before the sync that covers it. That holds for a repeat too, because its original may not be
 //! durable yet. So every group passes the syncer, in order.
@@ -38,7 +38,8 @@ use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 use plimsoll_wire::record::v1::{self, StoredFact, StoredIdentity, StoredRemoval, StoredUsage, StoredWatermark};
 use plimsoll_wire::record::v2::{self, StoredHead};
 use plimsoll_wire::record::v7::{self, StoredUpgrade};
-use tokio::sync::mpsc;
+use tokio::runtime::Handle;
+use tokio::sync::{mpsc, oneshot};
 
 use crate::engine::{Batch, Engine, EngineError, Table, block_on};
 use crate::error::{Fence, ReadError, StoreFailure, WriteError};
@@ -61,6 +62,11 @@ use crate::projection::shared::{Changed, Shared};
 /// The most groups that are committed and not yet synced: one at the disk, one that waits for it, so that neither stage
 /// waits for the other unless it is the slower one.
 const GROUPS_IN_FLIGHT_MAX: usize = 1;
+
+/// A group is small if it has less than an eighth of the writes that it may have. The writer then waits for its sync.
+///
+/// Otherwise the next group would close with the first few posts that arrive, and all later ones would wait for two more syncs.
+const SMALL_GROUP_DIVISOR: usize = 8;
 
 /// How long a reading of the free space is reused: it costs as much as deciding several transitions. A gigabyte a second fills less
 /// than the usual reserve in this time.
@@ -94,6 +100,7 @@ pub struct Writer {
     had_room: Option<UnixNanos>,
     /// `None` in simulated time.
     group_time_max: Option<Duration>,
+    runtime: Option<Handle>,
 
     clock: Clock,
     /// The sequence of the latest fact.
@@ -175,6 +182,7 @@ impl Writer {
             queue,
             had_room: None,
             group_time_max: None,
+            runtime: None,
             clock: Clock::resume(identity.node, high_water, options.drift_max),
             sequence,
             marked: 0,
@@ -201,12 +209,19 @@ impl Writer {
         })
     }
 
+    /// Has one task on this runtime answer all requests of a group. From another thread, each answer could have to wake the runtime.
+    #[must_use]
+    pub fn answer_on(mut self, runtime: Handle) -> Self {
+        self.runtime = Some(runtime);
+        self
+    }
+
     /// Writes until the store is closed. Blocks its thread, and one more that it starts for the syncs; give it one of
     /// its own.
     pub fn run(mut self) {
         self.group_time_max = Some(GROUP_TIME_MAX);
         let (to_syncer, committed) = sync_channel(GROUPS_IN_FLIGHT_MAX);
-        let syncer = Syncer::new(Arc::clone(&self.disk), Arc::clone(&self.shared));
+        let syncer = Syncer::new(Arc::clone(&self.disk), Arc::clone(&self.shared), self.runtime.take());
         thread::scope(|scope| {
             let thread = thread::Builder::new().name("plimsoll-syncer".to_owned());
             if let Err(error) = thread.spawn_scoped(scope, move || syncer.run(&committed)) {
@@ -222,7 +237,7 @@ impl Writer {
     /// is not synced when this is dropped was not acknowledged.
     pub async fn run_as_tasks<Syncing: Future<Output = ()>>(mut self, disk: impl Fn() -> Syncing) {
         let (to_syncer, committed) = mpsc::channel(GROUPS_IN_FLIGHT_MAX);
-        let syncer = Syncer::new(Arc::clone(&self.disk), Arc::clone(&self.shared));
+        let syncer = Syncer::new(Arc::clone(&self.disk), Arc::clone(&self.shared), self.runtime.take());
         let writing = async {
             self.write_all(|group| async { to_syncer.send(group).await.map_err(|unsent| unsent.0) }).await;
             drop(to_syncer);
@@ -234,7 +249,10 @@ impl Writer {
     /// The writer's loop. `to_syncer` returns the group if the syncer has ended.
     async fn write_all<Sent: Future<Output = Result<(), Committed>>>(&mut self, to_syncer: impl Fn(Committed) -> Sent) {
         while self.wait_for_requests().await {
-            if let Some(committed) = self.write_group()
+            let writes_max = self.options.group_writes_max;
+            let mut budget = Budget::new(writes_max, self.group_time_max);
+            let (in_flight, synced) = oneshot::channel();
+            if let Some(committed) = self.write_group(&mut budget, in_flight)
                 && let Err(unsent) = to_syncer(committed).await
             {
                 self.shared.fail(StoreFailure::Closed);
@@ -243,6 +261,9 @@ impl Writer {
             self.work_between_groups();
             if cfg!(debug_assertions) {
                 self.check();
+            }
+            if writes_max - budget.writes_left() < writes_max / SMALL_GROUP_DIVISOR {
+                let _dropped = synced.await;
             }
         }
     }
@@ -322,7 +343,7 @@ impl Writer {
     // One group, from its requests to its batch.
 
     /// Decides and commits a group, to be synced. While the store refuses writes it answers at once.
-    fn write_group(&mut self) -> Option<Committed> {
+    fn write_group(&mut self, budget: &mut Budget, in_flight: oneshot::Sender<()>) -> Option<Committed> {
         let disk = Arc::clone(&self.disk);
         let _write_lock = disk.write_lock();
         if let Some(failure) = self.shared.failure() {
@@ -332,7 +353,6 @@ impl Writer {
         let shared = Arc::clone(&self.shared);
         let _writing = shared.writing.begin();
         self.begin_group();
-        let mut budget = Budget::new(self.options.group_writes_max, self.group_time_max);
         let mut needs_sync = false;
         let mut decided = Vec::new();
         while !budget.is_spent()
@@ -343,7 +363,7 @@ impl Writer {
                 continue;
             }
             needs_sync |= request.work.changes_no_sequence();
-            let progress = self.decide(&mut request, &mut budget);
+            let progress = self.decide(&mut request, budget);
             self.queue.filled_by = budget.is_spent().then(|| request.work.owner());
             match progress {
                 Completion::Partly => {
@@ -364,7 +384,7 @@ impl Writer {
         if planted::has(Bug::AckBeforeSync) {
             decided.drain(..).for_each(Decided::answer);
         }
-        Some(Committed { sequence: self.sequence, needs_sync, changed, decided })
+        Some(Committed { sequence: self.sequence, needs_sync, changed, decided, _in_flight: in_flight })
     }
 
     /// Reads the time, the free space and the fence that hold for all writes of the next group.
