@@ -238,7 +238,7 @@ async fn a_conditional_delete_is_retried_and_detects_that_it_was_already_applied
 #[tokio::test(start_paused = true)]
 async fn a_list_with_refs_at_a_position_has_both_preferences() {
     let node = Node::new([Reply::json(200, &json!({"items": [], "next": null}))]);
-    let client = node.client().at_least("00c0ffee00c0ffee-71d2a0c4e8f35b96-41");
+    let client = node.client().at_least("00c0ffee00c0ffee-71d2a0c4e8f35b96-41-1");
     client.list_with_refs(&ListQuery::default(), &PageQuery::default()).await.unwrap();
     assert_eq!(Vec::from_iter(node.finished()[0].headers.get_all("prefer")), ["return=representation", "wait=5"]);
 }
