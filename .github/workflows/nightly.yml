@@ -15,7 +15,7 @@ jobs:
     if: vars.LARGE_RUNNER != ''
     runs-on: ${{ vars.LARGE_RUNNER }}
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # The tests mount disks, create network namespaces, and leave orphans that must be reaped.
       # With cgroups v2, pods get no controllers below a cgroup that has processes, except for the host's root.
       options: --privileged --init --cgroupns=host
@@ -30,7 +30,7 @@ jobs:
       - run: .ci/prepare
       - uses: actions/setup-node@v5
         with:
-          node-version: 22
+          node-version: 26
       - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
@@ -48,7 +48,7 @@ jobs:
     # A private repository would pay for about 10,000 minutes a month.
     if: github.event_name == 'workflow_dispatch' || !github.event.repository.private
     runs-on: ubuntu-24.04
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     # The build, five hours of seeds, and the last batch.
     timeout-minutes: 360
     steps:

@@ -44,7 +44,7 @@ jobs:
           - { target: aarch64-unknown-linux-gnu, runner: ubuntu-24.04-arm }
     runs-on: ${{ matrix.runner }}
     # Debian 12 determines the glibc that the programs need. The toolchain is `rust-version` in Cargo.toml.
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v5
@@ -53,7 +53,7 @@ jobs:
       - run: .ci/prepare
       - uses: actions/setup-node@v5
         with:
-          node-version: 22
+          node-version: 26
       - uses: azure/setup-helm@v5
       - run: deploy/release/build --tag "$GITHUB_REF_NAME" --repository "$REPOSITORY_URL" --image "$IMAGE" --out target/upload
         env:
@@ -77,7 +77,7 @@ jobs:
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 90
     env:
-      RUSTUP_TOOLCHAIN: "1.95"
+      RUSTUP_TOOLCHAIN: "1.100"
       TARGET: ${{ matrix.target }}
     steps:
       - uses: actions/checkout@v5
@@ -121,7 +121,7 @@ jobs:
   assemble:
     needs: [build, portable]
     runs-on: ubuntu-24.04
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     timeout-minutes: 20
     steps:
       - uses: actions/checkout@v5
@@ -130,7 +130,7 @@ jobs:
       - run: .ci/prepare
       - uses: actions/setup-node@v5
         with:
-          node-version: 22
+          node-version: 26
       - uses: actions/download-artifact@v8
         with:
           pattern: "*-{unknown,apple}-*"
@@ -165,7 +165,7 @@ jobs:
       # Trusted publishing needs npm 11.5.1 or newer.
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
       - uses: azure/setup-helm@v5
       - uses: actions/download-artifact@v8
         with:

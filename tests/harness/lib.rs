@@ -22,6 +22,9 @@ pub mod trunk;
 
 use std::path::{Path, PathBuf};
 
+// Only the tests use these. `Cargo.toml` says why they are not dev-dependencies.
+use {proptest as _, protox as _, tonic_prost_build as _, uhlc as _};
+
 /// The root of the workspace.
 ///
 /// # Panics

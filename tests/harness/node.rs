@@ -56,10 +56,10 @@ pub fn old_binary() -> Option<PathBuf> {
 
 /// Builds a package or a program in the profile of this process. Returns the folder of that profile.
 pub(crate) fn build(what: [&str; 2]) -> PathBuf {
-    // Tests lie in target/<profile>/deps, programs beside what they run.
+    // Tests lie in target/<profile>/build/<package>/<hash>/out, programs beside what they run.
     let this = std::env::current_exe().expect("a process has a path");
     let folder = this.parent().expect("it is a file in a folder");
-    let folder = if folder.ends_with("deps") { folder.parent() } else { Some(folder) };
+    let folder = if folder.ends_with("out") { folder.ancestors().nth(4) } else { Some(folder) };
     let folder = folder.expect("tests lie in a folder of the profile's");
     let mut build = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     build.current_dir(root()).args(["build", "--locked"]).args(what);

@@ -3,7 +3,6 @@
 //! Each measure prints a Markdown table as it goes. The program fails if a figure is [worse than in the previous release](regressions),
 //! if one of the few fixed limits is missed, or if a measure could not run.
 
-#![expect(clippy::print_stdout, reason = "this is a program for a terminal")]
 #![expect(clippy::cast_precision_loss, reason = "what is measured is told in a few digits")]
 
 mod attributes;

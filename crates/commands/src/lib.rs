@@ -43,7 +43,6 @@ use crate::exit::Exit;
 use crate::printer::{Format, Lines, Printer, one_line};
 
 /// Runs the command that the arguments of this process name.
-#[must_use]
 pub fn run() -> ExitCode {
     let arguments = arguments::parse(std::env::args_os()).unwrap_or_else(|error| refuse(&error));
     let mut printer = Printer::standard(arguments.global.output);

@@ -5,6 +5,7 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use rustls::crypto::CryptoProvider;
 use rustls::pki_types::ServerName;
 use rustls::{CertificateError, ClientConfig, InvalidMessage, RootCertStore};
 use rustls_native_certs::CertificateResult;
@@ -13,6 +14,12 @@ use tokio_rustls::TlsConnector;
 pub use tokio_rustls::client::TlsStream;
 
 use crate::proxy::Proxies;
+
+/// The algorithms of every TLS connection, to members and clients too.
+#[expect(deprecated, reason = "ring has no post-quantum key exchange, but the alternative is a large C library")]
+pub fn crypto_provider() -> Arc<CryptoProvider> {
+    Arc::new(rustls::crypto::ring::default_provider())
+}
 
 /// Trusts the system's root certificates, or those that `SSL_CERT_FILE` and `SSL_CERT_DIR` name. Cheap to clone.
 #[derive(Clone)]
@@ -55,7 +62,7 @@ impl Https {
     }
 
     fn believing(roots: RootCertStore) -> Self {
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = crypto_provider();
         let versions = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
         let mut config = versions
             .expect("the provider has all of the default versions")

@@ -12,9 +12,8 @@ const ANSWER_BYTES_MAX: usize = 16 << 10;
 /// Which hosts are reached through which proxy.
 #[derive(Debug)]
 pub(crate) struct Proxies {
-    matcher: Matcher,
-    /// Whether there is a proxy that the library does not understand, and would silently go around.
-    is_invalid: bool,
+    /// `None` if the proxy's URL is invalid.
+    matcher: Option<Matcher>,
 }
 
 /// A proxy that tunnels a connection.
@@ -36,10 +35,7 @@ impl Proxies {
         // The library has no wildcard before a domain, and its `*` alone leaves addresses out.
         let proxy = if exceptions.contains(&"*") { "" } else { proxy.trim() };
         let exceptions: Vec<&str> = exceptions.into_iter().map(|name| name.trim_start_matches('*')).collect();
-        let for_all = Matcher::builder().https(proxy).build();
-        let is_understood = "https://host".parse().is_ok_and(|any| for_all.intercept(&any).is_some());
-        let matcher = Matcher::builder().https(proxy).no(exceptions.join(",")).build();
-        Self { matcher, is_invalid: !proxy.is_empty() && !is_understood }
+        Self { matcher: Matcher::builder().https(proxy).no(exceptions.join(",")).build_strict().ok() }
     }
 
     /// The proxy for a host. This machine is always reached directly.
@@ -47,14 +43,14 @@ impl Proxies {
         if host.eq_ignore_ascii_case("localhost") || host.parse().is_ok_and(|address: IpAddr| address.is_loopback()) {
             return Ok(None);
         }
-        if self.is_invalid {
+        let Some(matcher) = &self.matcher else {
             return Err(io::Error::new(
                 io::ErrorKind::InvalidInput,
                 "HTTPS_PROXY must be a URL such as http://proxy.example:3128",
             ));
-        }
+        };
         let url = format!("https://{}", authority(host, 443)).parse().map_err(io::Error::other)?;
-        Ok(self.matcher.intercept(&url).map(Proxy))
+        Ok(matcher.intercept(&url).map(Proxy))
     }
 }
 

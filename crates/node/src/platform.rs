@@ -24,7 +24,7 @@ use plimsoll_storage::directory::Directory;
 /// A disk in memory that forgets what was not synced when it crashes: for simulations.
 pub use plimsoll_storage::engine::memory::Memory;
 /// redb over pages of the simulation's own.
-pub use plimsoll_storage::engine::redb::{Redb, StorageBackend};
+pub use plimsoll_storage::engine::redb::{BackendError, Redb, StorageBackend};
 pub use plimsoll_storage::engine::{Engine, EngineError, EngineOptions, Plane};
 use plimsoll_storage::options::{FreeBytes, WallClock};
 

@@ -122,7 +122,7 @@ impl Git {
     /// A server names its default branch only together with all of its refs, also those of each pull request. If it has many of those,
     /// the next listings leave out both.
     async fn list_at_server(&self) -> Result<(Listing, Option<Heads>), ScmError> {
-        if self.short_listings.fetch_update(Relaxed, Relaxed, |left| left.checked_sub(1)).is_ok() {
+        if self.short_listings.try_update(Relaxed, Relaxed, |left| left.checked_sub(1)).is_ok() {
             return Ok((Listing::parse(&self.remote.list(Wanted::BranchesAndTags).await?), None));
         }
         let all = self.remote.list(Wanted::All).await?;

@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind};
 use std::sync::Arc;
 
 use parking_lot::{Mutex, MutexGuard};
-use plimsoll_node::platform::StorageBackend;
+use plimsoll_node::platform::{BackendError, StorageBackend};
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 
@@ -128,33 +128,33 @@ fn place(offset: u64) -> io::Result<usize> {
 }
 
 impl StorageBackend for Powered {
-    fn len(&self) -> Result<u64, io::Error> {
+    fn len(&self) -> Result<u64, BackendError> {
         Ok(self.state()?.written.len() as u64)
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), io::Error> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         let (state, offset) = (self.state()?, place(offset)?);
         let found = offset.checked_add(out.len()).and_then(|end| state.written.get(offset..end));
-        out.copy_from_slice(found.ok_or(ErrorKind::UnexpectedEof)?);
+        out.copy_from_slice(found.ok_or(io::Error::from(ErrorKind::UnexpectedEof))?);
         Ok(())
     }
 
-    fn set_len(&self, len: u64) -> Result<(), io::Error> {
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
         let length = place(len)?;
         let state = self.state()?;
         if state.is_full && length > state.written.len() {
-            return Err(ErrorKind::StorageFull.into());
+            return Err(io::Error::from(ErrorKind::StorageFull).into());
         }
         drop(state);
-        self.change(Change::Length(length))
+        Ok(self.change(Change::Length(length))?)
     }
 
-    fn sync_data(&self) -> Result<(), io::Error> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         let state = &mut *self.state()?;
         if std::mem::take(&mut state.next_sync_fails) {
             // As the kernel has it: these pages count as written from now on.
             state.unsynced.clear();
-            return Err(io::Error::other("the sync was made to fail"));
+            return Err(io::Error::other("the sync was made to fail").into());
         }
         for change in state.unsynced.drain(..) {
             change.apply(&mut state.durable);
@@ -163,7 +163,7 @@ impl StorageBackend for Powered {
     }
 
     /// The next one to open the pages reads what is on the disk, and what can still be written there.
-    fn close(&self) -> Result<(), io::Error> {
+    fn close(&self) -> Result<(), BackendError> {
         let state = &mut *self.state()?;
         state.written.clone_from(&state.durable);
         for change in &state.unsynced {
@@ -172,12 +172,12 @@ impl StorageBackend for Powered {
         Ok(())
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> Result<(), io::Error> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         let offset = place(offset)?;
         if self.state()?.is_full {
-            return Err(ErrorKind::StorageFull.into());
+            return Err(io::Error::from(ErrorKind::StorageFull).into());
         }
-        self.change(Change::Write { offset, data: data.to_vec() })
+        Ok(self.change(Change::Write { offset, data: data.to_vec() })?)
     }
 }
 
@@ -249,7 +249,7 @@ mod tests {
         pages.fail_next_sync();
         assert!(powered.sync_data().is_err());
         pages.set_room(false);
-        assert_eq!(powered.write(0, &[1]).unwrap_err().kind(), ErrorKind::StorageFull);
+        assert_eq!(io::Error::from(powered.write(0, &[1]).unwrap_err()).kind(), ErrorKind::StorageFull);
         pages.crash(0);
         assert_eq!(pages.powered().len().unwrap(), 0);
     }

@@ -27,7 +27,7 @@ fn hosts() {
 }
 
 fn hex(text: &str) -> String {
-    let bytes: Vec<String> = text.bytes().map(|byte| format!("{byte:#2X}")).collect();
+    let bytes: Vec<String> = text.bytes().map(|byte| format!("{byte:#X}")).collect();
     format!("TCP [{}]", bytes.join(", "))
 }
 

@@ -114,7 +114,8 @@ impl Runner for CiSystem {
         let start = async {
             self.outcomes.start(build).await?;
             // Some answers do not name the run.
-            Ok(Some(self.add_run(build)).filter(|_| !self.queue.fails(0.3)))
+            let run = self.add_run(build);
+            Ok((!self.queue.fails(0.3)).then_some(run))
         };
         self.serve(start).await
     }

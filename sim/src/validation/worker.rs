@@ -23,7 +23,7 @@ const FINISH_TRIES_MAX: usize = 20;
 const HANG: Duration = Duration::from_hours(24);
 
 pub(super) async fn run(queue: &SimulatedQueue, number: u32) {
-    for count in 1_u64.. {
+    for count in 1..=u64::MAX {
         let secret = format!("lease-{count}-of-worker-{number}");
         let assignment = take(queue, &json!({"lease": secret, "worker": format!("worker-{number}")})).await;
         let mark = assignment.metadata["mark"].clone();

@@ -145,7 +145,6 @@ impl Team {
     }
 
     #[track_caller]
-    #[expect(clippy::print_stdout, reason = "a test that fails shows what was known instead")]
     pub(super) fn until_known(&self, name: &str, expected: &[&str]) {
         let mut last = None;
         until(&format!("{name} has {expected:?}"), || {
@@ -173,7 +172,6 @@ impl Team {
     }
 
     #[track_caller]
-    #[expect(clippy::print_stdout, reason = "a test that fails shows the steps instead")]
     pub(super) fn until_running(&self, change: &str, expected: &[&str]) {
         let mut last = None;
         until(&format!("{change} has {expected:?}"), || {

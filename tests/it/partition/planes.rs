@@ -1,8 +1,6 @@
 //! All that a node does at once, while one node after another is struck. With `PLIMSOLL_TEST_MINUTES=60` it is the soak test,
 //! which has two nodes in each region.
 
-#![expect(clippy::print_stdout, reason = "a run of an hour has to show how far it has got")]
-
 use std::thread;
 use std::time::{Duration, Instant};
 

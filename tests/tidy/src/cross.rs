@@ -32,6 +32,8 @@ fn build(target: &str) -> Result<PathBuf, Trouble> {
     // conda-forge has no standard library for musl, so it is built from source. Zig brings the C library.
     cargo.env("RUSTC_BOOTSTRAP", "1").env("RUSTFLAGS", "--cfg tokio_unstable -C link-self-contained=no");
     cargo.args(["zigbuild", "-Zbuild-std", "--quiet", "--locked", "--release", "--package", "plimsoll-cli"]);
+    // This toolchain comes from conda-forge, and is older than `rust-version`.
+    cargo.arg("--ignore-rust-version");
     for setting in QUICK_RELEASE {
         cargo.args(["--config", setting]);
     }

@@ -2,8 +2,6 @@
 //!
 //! Nothing here depends on the rest of the workspace, so that a tree that does not build can still be told why.
 
-#![expect(clippy::print_stdout, reason = "these are programs for a terminal")]
-
 mod cross;
 mod deployments;
 pub mod lints;

@@ -14,5 +14,7 @@ pub(crate) fn check(_: Depth) -> Result<(), Trouble> {
     cargo.env(format!("CC_{TARGET}"), "zig cc -target aarch64-macos").env(format!("AR_{TARGET}"), "zig ar");
     cargo.env("CRATE_CC_NO_DEFAULTS", "1").env("ZIG_GLOBAL_CACHE_DIR", tools::target().join("macos/zig"));
     cargo.args(["check", "--quiet", "--locked", "--workspace", "--all-targets", "--test", "*"]);
+    // This toolchain comes from conda-forge, and is older than `rust-version`.
+    cargo.arg("--ignore-rust-version");
     run(cargo.args(["--target", TARGET, "--target-dir"]).arg(tools::target().join("macos")))
 }

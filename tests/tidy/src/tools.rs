@@ -22,7 +22,7 @@ const KUBERNETES: [&str; 5] =
 const MACOS: [&str; 3] = ["rust=1.96", "rust-std-aarch64-apple-darwin=1.96", "zig=0.15"];
 
 /// A toolchain that can build its standard library for another target.
-const CROSS: [&str; 2] = ["rust=1.95", "rust-src=1.95"];
+const CROSS: [&str; 2] = ["rust=1.96", "rust-src=1.96"];
 
 /// A C compiler and a linker for musl.
 const ZIGBUILD: [&str; 2] = ["cargo-zigbuild==0.24.1", "ziglang==0.15.2"];

@@ -82,7 +82,7 @@ async function assertEqualToList(cluster, look, follower) {
   await cluster.converged();
   const { client } = cluster.nodes[0];
   const wanted = { versions: {}, projection: {}, cursor: {} };
-  for (let query = { limit: 1_000 }; query.page !== null; ) {
+  for (let query = { limit: 1_000 }; query.page !== null;) {
     const { items, next } = await client.get("/projections", { query });
     for (const { artifact_id, committed_version } of items) wanted.versions[artifact_id] = committed_version;
     query.page = next ?? null;

@@ -274,7 +274,6 @@ fn xml(text: &str) -> Vec<Entry> {
     let mut reader = quick_xml::Reader::from_str(text);
     // For each open element, its index among the entries.
     let (mut entries, mut open) = (Vec::<Entry>::new(), Vec::<usize>::new());
-    let string = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     loop {
         let event = reader.read_event();
         if let (Ok(XmlEvent::Start(_) | XmlEvent::Empty(_)), Some(parent)) = (&event, open.last()) {
@@ -284,14 +283,15 @@ fn xml(text: &str) -> Vec<Entry> {
             Ok(XmlEvent::Start(element)) => {
                 if open.is_empty() {
                     for attribute in element.attributes().flatten() {
-                        let (key, value) = (string(attribute.key.local_name().as_ref()), string(&attribute.value));
+                        let (key, value) =
+                            (attribute.key.local_name().as_ref().to_owned(), attribute.value.into_owned());
                         let written = Written::text_or_empty(unescape(&value).as_deref().unwrap_or(&value));
                         entries.push(Entry { depth: 0, key, value, written });
                     }
                 }
                 let depth = open.len().saturating_sub(1);
                 open.push(entries.len());
-                let key = string(element.local_name().as_ref());
+                let key = element.local_name().as_ref().to_owned();
                 entries.push(Entry { depth, key, value: String::new(), written: Written::Empty });
                 continue;
             }
@@ -301,8 +301,8 @@ fn xml(text: &str) -> Vec<Entry> {
                 }
                 continue;
             }
-            Ok(XmlEvent::Text(content)) => string(&content),
-            Ok(XmlEvent::CData(content)) => string(&content),
+            Ok(XmlEvent::Text(content)) => content.into_inner().into_owned(),
+            Ok(XmlEvent::CData(content)) => content.into_inner().into_owned(),
             Ok(XmlEvent::GeneralRef(reference)) => xml_entity(&reference).unwrap_or_default(),
             Ok(XmlEvent::Eof) | Err(_) => return entries,
             Ok(_) => continue,
@@ -317,6 +317,6 @@ fn xml(text: &str) -> Vec<Entry> {
 fn xml_entity(reference: &BytesRef<'_>) -> Option<String> {
     match reference.resolve_char_ref().ok()? {
         Some(character) => Some(character.to_string()),
-        None => resolve_predefined_entity(&reference.decode().ok()?).map(str::to_owned),
+        None => resolve_predefined_entity(reference).map(str::to_owned),
     }
 }

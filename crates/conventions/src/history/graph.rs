@@ -247,7 +247,7 @@ impl Graph {
     /// The ancestors of exactly one of two commits, newest first. `None` if there are more than `count_max`.
     pub(super) fn one_sided(&self, left: Vertex, right: Vertex, count_max: usize) -> Option<Vec<Vertex>> {
         // Each commit with the side that leads to it, or `None` if both do.
-        let mut pending = BTreeMap::from([(left, Some(left)), (right, Some(right).filter(|_| left != right))]);
+        let mut pending = BTreeMap::from([(left, Some(left)), (right, (left != right).then_some(right))]);
         let mut found = Vec::new();
         while pending.values().rev().any(Option::is_some)
             && let Some((vertex, side)) = pending.pop_last()

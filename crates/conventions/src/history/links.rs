@@ -353,7 +353,7 @@ impl Linker<'_> {
     /// it only once, and the copy must be the later commit, on a branch that lacks the original. It counts with a doubt.
     fn link_namesakes(&mut self) {
         let graph = self.graph;
-        let title = |vertex| Some(plain_title(graph.title(vertex))).filter(|_| !graph.is_merge(vertex));
+        let title = |vertex| (!graph.is_merge(vertex)).then(|| plain_title(graph.title(vertex)));
         let is_unlinked = |copy: &Vertex| {
             !graph.is_in_default_branch(*copy)
                 && !graph.is_revert(*copy)

@@ -51,7 +51,12 @@ async fn serve(source: &Source, home: &Path) -> String {
     source.sh("git config uploadpack.allowFilter true");
     let (chain, key) = (vec![identity.cert.der().clone()], identity.signing_key.serialize_der().try_into().unwrap());
     let tls = TlsAcceptor::from(Arc::new(
-        ServerConfig::builder().with_no_client_auth().with_single_cert(chain, key).unwrap(),
+        ServerConfig::builder_with_provider(plimsoll_dial::https::crypto_provider())
+            .with_safe_default_protocol_versions()
+            .unwrap()
+            .with_no_client_auth()
+            .with_single_cert(chain, key)
+            .unwrap(),
     ));
     let (listener, root) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), source.path(""));
     let url = format!("https://{}", listener.local_addr().unwrap());

@@ -5,8 +5,6 @@
 //!
 //! A check that cannot run here is listed at the end with its reason; with `CI=true` that is a failure.
 
-#![expect(clippy::print_stdout, clippy::print_stderr, reason = "this is a program for a terminal")]
-
 use std::fs::{self, File};
 use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::path::Path;

@@ -73,7 +73,7 @@ impl BlobStore {
         let Some(bucket) = self.bucket.clone() else { return };
         let backfilling = self.backfill(&bucket, &consensus);
         let evicting = async {
-            for tick in 1_u64.. {
+            for tick in 1..=u64::MAX {
                 sleep(TICK).await;
                 if !tick.is_multiple_of(TICKS_PER_EVICTION) && self.blobs.missing_room() == 0 {
                     continue;

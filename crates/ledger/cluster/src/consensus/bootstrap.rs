@@ -103,7 +103,7 @@ pub(super) async fn run(shared: Arc<Shared>) {
 
 async fn stay_admitted(shared: &Shared) {
     let mut seatless = BTreeSet::new();
-    for tick in 0_u64.. {
+    for tick in 0..=u64::MAX {
         if tick % TICKS_PER_ROUTINE_POLL == 0 {
             split_brain::detect_divergence(shared).await;
             seatless.clear();

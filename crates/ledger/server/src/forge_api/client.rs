@@ -178,7 +178,7 @@ impl Client {
             let answered = idle.send(request.clone(), BODY).await;
             // If the connection breaks, the forge has most likely closed it while it was idle.
             if !matches!(answered, Err(Unanswered::Exchange(_))) {
-                line.connection = Some(idle).filter(|_| answered.is_ok());
+                line.connection = answered.is_ok().then_some(idle);
                 return answered;
             }
         }

@@ -82,7 +82,7 @@ impl DeploymentsPoll {
             }
         }
         if let Some(error) = unread {
-            self.first_poll = Some((began_at, lists_read)).filter(|_| self.polls == 0);
+            self.first_poll = (self.polls == 0).then_some((began_at, lists_read));
             return Err(error.into());
         }
         (self.polled_at, self.first_poll) = (Some(began_at), None);

@@ -252,7 +252,7 @@ impl Scheduled {
                 // Any writer can name `acme/wbe` in a directive. That must not alert the operator, who has listed `acme/*`.
                 let may_be_typo = matches!(&self.topic, Topic::Listed(poll) if !poll.is_configured);
                 self.error =
-                    Some(text).filter(|_| !(may_be_typo && matches!(error, TopicError::Forge(PollError::Absent(_)))));
+                    (!may_be_typo || !matches!(error, TopicError::Forge(PollError::Absent(_)))).then_some(text);
                 Ok(Some(self.topic.pause_after(&error, self.back_off.failed(), interval)))
             }
         }

@@ -206,7 +206,7 @@ async fn a_clock_that_is_behind_is_detected_under_continuous_writes() {
     members[1].post("b", "b").await;
     members.push(net.start(Spec { ahead_ms: -30_000, ..Spec::new(3, "ap") }).await);
     let posting = async {
-        for turn in 0_u32.. {
+        for turn in 0..=u32::MAX {
             members[0].post("a", &format!("a-{turn}")).await;
             members[1].post("b", &format!("b-{turn}")).await;
             tokio::time::sleep(Duration::from_millis(5)).await;

@@ -108,7 +108,7 @@ impl Current {
         let leaf = Certificate::parse(&chain[0]);
         let private = PrivateKeyDer::from_pem_slice(&files[1])
             .map_err(|_| broken(key, "holds no private key in PEM that is not encrypted".to_owned()))?;
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = plimsoll_dial::https::crypto_provider();
         let config = ServerConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .and_then(|versions| versions.with_no_client_auth().with_single_cert(chain, private));

@@ -34,10 +34,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-pub use ::redb::StorageBackend;
+pub use ::redb::{BackendError, StorageBackend};
 use ::redb::{
-    AccessGuard, Builder, Database, DatabaseError, Durability, Error, Range, ReadOnlyTable, ReadableDatabase,
-    StorageError, TableDefinition,
+    Builder, Database, DatabaseError, Durability, Error, OwnedAccessGuard, OwnedRange, ReadOnlyTable, ReadableDatabase,
+    ReadableTable as _, StorageError, TableDefinition,
 };
 
 use parking_lot::RwLock;
@@ -215,7 +215,7 @@ impl Engine for Redb {
     fn disk_bytes(&self) -> Result<u64, EngineError> {
         match &self.backing {
             Backing::Directory(directory) => directory_bytes(directory),
-            Backing::Pages(pages) => Ok(pages.len()?),
+            Backing::Pages(pages) => pages.len().map_err(translate),
         }
     }
 
@@ -273,10 +273,10 @@ impl View {
         &self.tables[table.place()]
     }
 
-    fn range(&self, table: Table, range: &KeyRange) -> Result<Range<'static, Bytes, Bytes>, EngineError> {
+    fn range(&self, table: Table, range: &KeyRange) -> Result<OwnedRange<Bytes, Bytes>, EngineError> {
         let bounds: (Bound<&[u8]>, Bound<&[u8]>) =
             (range.start.as_ref().map(Vec::as_slice), range.end.as_ref().map(Vec::as_slice));
-        self.table(table).range::<&[u8]>(bounds).map_err(translate)
+        self.table(table).range_owned(bounds).map_err(translate)
     }
 }
 
@@ -300,11 +300,11 @@ fn open_database(directory: &Path, builder: &mut Builder, plane: Plane) -> Resul
 
 fn open_file(builder: &Builder, path: &Path) -> Result<Database, EngineError> {
     let file = File::options().read(true).write(true).create(true).truncate(false).open(path)?;
-    CheckedFile::new(file).and_then(|file| builder.create_with_backend(file)).map_err(translate)
+    builder.create_with_backend(CheckedFile::new(file)).map_err(translate)
 }
 
 fn over_pages(pages: &dyn Pages, builder: &Builder, plane: Plane) -> Result<Database, EngineError> {
-    let is_new = pages.len()? == 0;
+    let is_new = pages.len().map_err(translate)? == 0;
     let database = pages.database(builder).map_err(translate)?;
     if is_new {
         make_tables(&database, plane)?;
@@ -324,7 +324,7 @@ fn definition(table: Table) -> TableDefinition<'static, Bytes, Bytes> {
     TableDefinition::new(table.name())
 }
 
-type Guards = (AccessGuard<'static, Bytes>, AccessGuard<'static, Bytes>);
+type Guards = (OwnedAccessGuard<Bytes>, OwnedAccessGuard<Bytes>);
 
 fn row(row: Result<Guards, StorageError>) -> Result<Row, EngineError> {
     let (key, value) = row.map_err(translate)?;

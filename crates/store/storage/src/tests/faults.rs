@@ -18,7 +18,7 @@ pub(super) type Countdown = Arc<AtomicUsize>;
 pub(super) fn flaky() -> (Arc<Hooked>, Countdown) {
     let countdown = Countdown::default();
     let left = Arc::clone(&countdown);
-    let on_read = move || match left.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1)) {
+    let on_read = move || match left.try_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1)) {
         Ok(1) => Err(EngineError::Damaged { detail: "on purpose".to_owned() }),
         _ => Ok(()),
     };

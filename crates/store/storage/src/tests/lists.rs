@@ -159,7 +159,7 @@ async fn a_page_has_one_durable_state_although_its_artifacts_never_rest() {
     };
     swap(0).await.outcomes().await;
     let writing = async {
-        for round in 1.. {
+        for round in 1..=usize::MAX {
             drop(swap(round).await);
             sleep(SYNC / 2).await;
         }

@@ -208,9 +208,9 @@ proptest! {
                 cluster.take(step).await;
                 cluster.stores.iter().for_each(anti_entropy::check);
                 cluster.stores.iter().for_each(knows_where_its_own_facts_are);
-                for node in 0..NODES {
+                for (node, store) in cluster.stores.iter().enumerate() {
                     for at in 0..ARTIFACTS {
-                        let Some(token) = cluster.stores[node].token(&format!("a-{at}")).await else { continue };
+                        let Some(token) = store.token(&format!("a-{at}")).await else { continue };
                         let before = seen.insert((node, at), token.stamp);
                         assert!(before <= Some(token.stamp), "a stamp went back");
                     }

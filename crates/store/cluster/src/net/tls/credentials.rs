@@ -8,7 +8,7 @@ use std::time::Duration;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_storage::options::WallClock;
 use rustls::client::{Resumption, verify_server_cert_signed_by_trust_anchor};
-use rustls::crypto::{CryptoProvider, ring};
+use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use rustls::server::danger::ClientCertVerifier;
@@ -56,7 +56,7 @@ impl Credentials {
 
     /// The same of files that are read already; `directory` is where they were.
     pub(super) fn of(files: Files, directory: &Path, wall_clock: WallClock) -> Result<Self, TlsError> {
-        let provider = Arc::new(ring::default_provider());
+        let provider = plimsoll_dial::https::crypto_provider();
         let (roots, authorities) = authorities(&files.ca, &directory.join(CA_FILE))?;
         let roots = Arc::new(roots);
         let node_path = directory.join(NODE_FILE);

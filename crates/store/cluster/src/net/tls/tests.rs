@@ -11,7 +11,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_storage::options::WallClock;
-use rustls::crypto::ring;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::version::TLS13;
@@ -156,7 +155,7 @@ fn foreign_client(ca: &Issued, node: Option<&Issued>, time: &Time) -> ClientConf
     let mut roots = RootCertStore::empty();
     roots.add(certificate(ca)).unwrap();
     let clock = Arc::new(Clock(time.wall_clock()));
-    let builder = ClientConfig::builder_with_details(Arc::new(ring::default_provider()), clock)
+    let builder = ClientConfig::builder_with_details(plimsoll_dial::https::crypto_provider(), clock)
         .with_protocol_versions(&[&TLS13])
         .unwrap()
         .with_root_certificates(roots);

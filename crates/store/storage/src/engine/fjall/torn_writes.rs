@@ -85,8 +85,8 @@ pub(super) fn whole_bytes(journal: &[u8]) -> usize {
 /// Whether a sector is missing in a batch that was read up to `looked_at`. What is read behind a hole may be anything.
 fn has_hole(journal: &[u8], begin: usize, looked_at: usize) -> bool {
     let end = (looked_at + 2 * SECTOR_BYTES).min(journal.len());
-    let sectors = journal[begin.next_multiple_of(SECTOR_BYTES).min(end)..end].chunks_exact(SECTOR_BYTES);
-    sectors.into_iter().any(|sector| sector.iter().all(|byte| *byte == 0))
+    let (sectors, _) = journal[begin.next_multiple_of(SECTOR_BYTES).min(end)..end].as_chunks::<SECTOR_BYTES>();
+    sectors.iter().any(|sector| sector.iter().all(|byte| *byte == 0))
 }
 
 /// Why there is no whole batch.

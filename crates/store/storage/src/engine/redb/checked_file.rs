@@ -9,7 +9,7 @@ use std::num::NonZeroU32;
 use std::ops::{Bound, Range};
 
 use ::redb::backends::FileBackend;
-use ::redb::{BackendError, DatabaseError, StorageBackend};
+use ::redb::{BackendError, StorageBackend};
 use parking_lot::{Mutex, MutexGuard};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -25,8 +25,8 @@ pub(super) struct CheckedFile {
 }
 
 impl CheckedFile {
-    pub(super) fn new(file: File) -> Result<Self, DatabaseError> {
-        Ok(Self { file: FileBackend::new(file)?, checksums: Mutex::default() })
+    pub(super) fn new(file: File) -> Self {
+        Self { file: FileBackend::new(file), checksums: Mutex::default() }
     }
 
     /// The checksums of at least this many pages.
@@ -43,7 +43,7 @@ impl CheckedFile {
         if !offset.is_multiple_of(PAGE_BYTES as u64) {
             return Ok(());
         }
-        for (page, content) in pages(offset, bytes.len())?.zip(bytes.chunks_exact(PAGE_BYTES)) {
+        for (page, content) in pages(offset, bytes.len())?.zip(bytes.as_chunks::<PAGE_BYTES>().0) {
             let actual = NonZeroU32::new((xxh3_64(content) >> 32) as u32).unwrap_or(NonZeroU32::MIN);
             let expected = *self.checksums(page + 1)[page].get_or_insert(actual);
             if actual != expected {
@@ -61,33 +61,33 @@ fn pages(offset: u64, length: usize) -> io::Result<Range<usize>> {
 }
 
 impl StorageBackend for CheckedFile {
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         self.file.read(offset, out)?;
-        self.check(offset, out)
+        Ok(self.check(offset, out)?)
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         let touched = pages(offset, data.len())?;
         self.checksums(touched.end)[touched].fill(None);
         self.file.write(offset, data)?;
-        self.check(offset, data)
+        Ok(self.check(offset, data)?)
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
         let whole_pages = pages(len, 0)?.start;
         self.checksums(whole_pages).truncate(whole_pages);
         self.file.set_len(len)
     }
 
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         self.file.len()
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         self.file.sync_data()
     }
 
-    fn close(&self) -> io::Result<()> {
+    fn close(&self) -> Result<(), BackendError> {
         self.file.close()
     }
 

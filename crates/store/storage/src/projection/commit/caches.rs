@@ -21,9 +21,6 @@ use crate::projection::shared::Hasher;
 /// The approximate size of an entry, without its key and record.
 const ENTRY_BYTES: usize = 136;
 
-/// The usual size of an entry, by which places are reserved.
-const ENTRY_BYTES_USUAL: u64 = 480;
-
 /// Records of heads by key of [`crate::projection::layout::head`]. They share their bytes with the batch that has written them.
 ///
 /// The heads are as of the latest *decided* group, so they are ahead of the readers by the groups that wait for a sync. They are kept as they
@@ -40,8 +37,7 @@ impl Weighter<ByteView, ByteView> for HeadBytes {
 }
 
 pub(crate) fn heads(bytes: u64, hasher: Hasher) -> Heads {
-    let entries = usize::try_from(bytes / ENTRY_BYTES_USUAL).unwrap_or(usize::MAX);
-    Cache::with(entries, bytes, HeadBytes, hasher, DefaultLifecycle::default())
+    Cache::with(bytes, HeadBytes, hasher, DefaultLifecycle::default())
 }
 
 /// The memory for [`KeptMentions`]: enough for a repair that goes back and forth among some 40,000 artifacts.

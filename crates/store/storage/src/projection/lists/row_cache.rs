@@ -74,9 +74,7 @@ impl Deref for Row {
 
 impl RowCache {
     pub(super) fn new(bytes: usize, hasher: Hasher) -> Self {
-        // This allocates nothing. It says how many evicted rows the cache remembers, to recognise those that are read again.
-        let expected_rows = (bytes / ROW_BYTES).max(1);
-        Self(Mutex::new(Cache::with(expected_rows, bytes as u64, RowBytes, hasher, DefaultLifecycle::default())))
+        Self(Mutex::new(Cache::with(bytes as u64, RowBytes, hasher, DefaultLifecycle::default())))
     }
 
     /// Earlier releases have sometimes changed two heads at one sequence, so the id is compared too.

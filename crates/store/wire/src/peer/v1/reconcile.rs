@@ -68,7 +68,7 @@ pub fn encode_answer(answer: &Answer) -> Vec<u8> {
         ),
         Answer::Facts { facts, next } => {
             let records: Vec<Blob> = facts.iter().map(|(tenant, fact)| Blob(encode_fact(tenant, fact))).collect();
-            let facts = lz4_flex::compress_prepend_size(&super::super::encode_bare(&records));
+            let facts = lz4_flex::block::compress_prepend_size(&super::super::encode_bare(&records));
             AnswerV1::Facts { facts: Blob(facts), next: next.map(FactKey::bytes) }
         }
     };
