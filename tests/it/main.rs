@@ -1,7 +1,5 @@
 //! Tests of the whole: one binary, a module for each area.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 mod access;
 mod archives;
 mod backup;
