@@ -83,12 +83,21 @@ fn expect_frame<Frame: PartialEq + std::fmt::Debug>(
     encoded: &[u8],
     decode: impl Fn(&[u8]) -> Result<Frame, FrameError>,
 ) {
-    let path = format!("tests/golden/peer/v{version}/{name}.hex");
-    expect(&path, &hex(encoded));
-    let read = unhex(&fs::read_to_string(root().join(&path)).unwrap());
-    assert_eq!(decode(Frames::only(&read).unwrap()).unwrap(), *frame, "{path}");
+    expect(&format!("tests/golden/peer/v{version}/{name}.hex"), &hex(encoded));
+    expect_readable(version, name, frame, decode);
     let seed = format!("tests/fuzz/corpus/frame/v{version}-{name}");
     assert!(kept(&seed, encoded) == encoded, "{seed} is not the golden frame");
+}
+
+fn expect_readable<Frame: PartialEq + std::fmt::Debug>(
+    version: u16,
+    name: &str,
+    frame: &Frame,
+    decode: impl Fn(&[u8]) -> Result<Frame, FrameError>,
+) {
+    let path = format!("tests/golden/peer/v{version}/{name}.hex");
+    let read = unhex(&fs::read_to_string(root().join(&path)).unwrap());
+    assert_eq!(decode(Frames::only(&read).unwrap()).unwrap(), *frame, "{path}");
 }
 
 fn stamp(time: u64) -> Timestamp {
@@ -279,7 +288,8 @@ fn golden_frames_of_a_feed() {
         Downstream::Page(peer::Page { after: 70_000, up_to: 70_400, clock: stamp(4).time.get(), awaited: true, facts });
     // LZ4 leaves its writer a choice: where another one chooses otherwise these bytes stay, as what is read, and new ones
     // stand beside them.
-    expect_downstream(4, "page-first", &page);
+    expect_readable(4, "page-first", &page, |frame| peer::decode_downstream(&mut Recent::default(), frame));
+    expect_downstream(4, "page-first-lz4-flex-1", &page);
     let mut told = Recent::default();
     drop(peer::encode_downstream(&mut told, &page));
     let heard = told.clone();
@@ -345,7 +355,8 @@ fn golden_frames_of_peer_requests_and_responses() {
     let fingerprint = |count| Fingerprint { sum: u128::MAX / 3 * u128::from(count & 1), count };
     let children = Answer::Children(vec![std::array::from_fn(|child| fingerprint(child as u64))]);
     let facts = Answer::Facts { facts: vec![(tenant, transition())], next: after };
-    for (name, answer) in [("answer-children", children), ("answer-facts", facts)] {
+    expect_readable(1, "answer-facts", &facts, peer::decode_answer);
+    for (name, answer) in [("answer-children", children), ("answer-facts-lz4-flex-1", facts)] {
         expect_frame(1, name, &answer, &peer::encode_answer(&answer), peer::decode_answer);
     }
 }

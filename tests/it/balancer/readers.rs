@@ -179,6 +179,6 @@ fn readers_end_equal_to_the_list_after_kills_partitions_and_a_rolling_restart_wi
     let requests = balancer.requests();
     let count = |part: &str| requests.iter().filter(|request| request.contains(part)).count();
     assert_eq!((count("GET /projections?"), count(" 410 ")), (2, 0), "one list each for the mirror and the library");
-    assert_eq!(count("/resting-") as u64, RESTING, "the mirror has read each of them once");
+    assert_eq!(count("/resting-"), 0, "the mirror has them from the list, and never reads them again");
     assert!(count("GET /projections/changes") >= 6, "the readers have changed nodes");
 }
