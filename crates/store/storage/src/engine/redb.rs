@@ -1,4 +1,4 @@
-//! The engine over redb 4.6: one file, one table of it for each [`Table`].
+//! The engine over redb 5.0: one file, one table of it for each [`Table`].
 //!
 //! It rests on copy-on-write: a commit builds new pages beside the old and swaps the root, so a reader keeps a whole
 //! state for as long as it likes. [`Engine::commit`] swaps it in memory only (`Durability::None`), [`Engine::sync`]
