@@ -1,8 +1,8 @@
 //! The upgrade of a store to the [current format](crate::format::CURRENT), while it runs.
 //!
 //! Until no member runs the previous release, a store keeps the previous format: it stores and derives only what that release does, so all
-//! members give the same versions, and the node can go back. The writer raises the format at the first write of a client after that, or
-//! when a peer sends a fact that needs it. An empty store waits, because it may yet join members of the previous release.
+//! members give the same versions, and the node can go back. The writer raises the format before the first write after that, or
+//! when a peer sends a fact that needs it. An empty store waits for a write, because it may yet join members of the previous release.
 //!
 //! The writer then goes through all heads once. It corrects the ages of repeated statuses, and counts what quotas leave out.
 

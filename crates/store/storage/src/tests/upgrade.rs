@@ -133,6 +133,23 @@ async fn a_deletion_from_an_upgraded_peer_raises_the_format() {
 }
 
 #[tokio::test]
+async fn a_new_member_raises_the_format_before_its_first_fact_and_has_no_age_to_correct() {
+    let (store, all_are_upgraded) = previous(&Memory::new());
+    let peer = Fixture::named(Arc::new(Memory::new()), 8, |_| {});
+    all_are_upgraded.store(true, Ordering::SeqCst);
+    store.fetch(&peer).await;
+    assert!(!store.projections.is_upgraded(), "it is still empty");
+    for id in ["1", "2"] {
+        peer.accept(draft("a", id, "up")).await;
+        peer.pass(1);
+    }
+    store.fetch(&peer).await;
+    assert_eq!(store.token("a").await, peer.token("a").await);
+    assert!(store.projections.upgrade().await.unwrap());
+    assert_eq!(store.projections.corrected_ages().unwrap(), None);
+}
+
+#[tokio::test]
 async fn a_tombstone_keeps_its_meaning_beside_later_deletions() {
     let (store, all_are_upgraded) = previous(&Memory::new());
     for id in ["1", "2", "3"] {

@@ -399,7 +399,7 @@ impl Writer {
     fn decide(&mut self, request: &mut Request, budget: &mut Budget) -> Completion {
         let Request { work, outcomes, arrived_at, .. } = request;
         self.arrived_at = arrived_at.map_or(self.now, |arrived_at| arrived_at.min(self.now));
-        if self.upgrade.is_none() && work.is_of_a_client() && self.shared.may_upgrade() {
+        if self.upgrade.is_none() && work.writes() > 0 && self.shared.may_upgrade() {
             self.raise_format();
         }
         match work {
