@@ -66,7 +66,7 @@ pub(crate) fn build(_: Depth) -> Result<(), Trouble> {
     let messages = String::from_utf8_lossy(&messages);
     for Suite { name, .. } in [END_TO_END, SIMULATOR, GIT] {
         let mut programs = messages.split("\"executable\":\"").skip(1).filter_map(|rest| rest.split('"').next());
-        let program = programs.find(|path| path.contains(&format!("/{name}-")));
+        let program = programs.find(|path| path.contains(&format!("/out/{name}-")));
         let program = program.ok_or_else(|| Trouble::Failed(format!("cargo has not built the test {name}")))?;
         let link = tools::built(name);
         let _ = fs::remove_file(&link);
