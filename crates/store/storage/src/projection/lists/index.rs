@@ -16,6 +16,7 @@ mod slices;
 mod sorted_rows;
 mod statuses;
 mod tables;
+mod waiting_rows;
 mod words;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -63,7 +64,9 @@ struct Build {
 enum Progress {
     /// It has read the heads up to this id. No id is empty.
     ReadUpTo(String),
+    /// It has read all heads, and still has to put its rows in order.
     ReadAll,
+    Done,
 }
 
 /// What an index lacks to answer a read.
@@ -104,21 +107,35 @@ impl Index {
 
     /// Takes parts that were required. The base is the first of them, so no other part is ever built ahead of it.
     pub(super) fn lack(&self, parts: &BTreeSet<Part>) -> Option<Lack> {
-        if let Some(part) = parts.iter().find(|part| self.builds[*part].progress != Progress::ReadAll) {
+        if let Some(part) = parts.iter().find(|part| self.builds[*part].progress != Progress::Done) {
             return Some(Lack::Step(part.clone()));
         }
         let skipped_up_to = parts.iter().map(|part| self.builds[part].skipped_up_to).max()?;
         (skipped_up_to > self.sequence).then_some(Lack::Changes(skipped_up_to))
     }
 
-    /// Reads the next heads into a part, and into all others that have come exactly as far. The backlog must be empty.
+    /// Takes the next step of building a part. The backlog must be empty.
     ///
     /// # Errors
     /// The step can be repeated.
     pub(super) fn build_step(&mut self, engine: &dyn Engine, tenant: &TenantId, part: &Part) -> Result<(), ReadError> {
+        self.read_heads(engine, tenant, part)?;
+        for (part, build) in self.builds.iter_mut().filter(|(_, build)| build.progress == Progress::ReadAll) {
+            self.is_changing = true;
+            if self.tables.complete_step(part) {
+                build.progress = Progress::Done;
+            }
+            self.is_changing = false;
+        }
+        Ok(())
+    }
+
+    /// Reads the next heads into a part, and into all others that have come exactly as far.
+    fn read_heads(&mut self, engine: &dyn Engine, tenant: &TenantId, part: &Part) -> Result<(), ReadError> {
         let start = self.builds[part].progress.clone();
         let Progress::ReadUpTo(after) = &start else { return Ok(()) };
-        let range = KeyRange::prefix_after(&layout::head_of_text(tenant, ""), layout::head_of_text(tenant, after));
+        let range =
+            KeyRange::prefix_after(&layout::head_of_text(tenant, ""), layout::head_of_text(tenant, after).to_vec());
         let together = self.builds.iter().filter(|(_, build)| build.progress == start);
         let together = Vec::from_iter(together.map(|(part, _)| part.clone()));
         let mut progress = Progress::ReadAll;
@@ -202,7 +219,7 @@ impl Index {
             part,
             bytes: self.tables.bytes_of(part),
             used_at: build.used_at,
-            is_built: build.progress == Progress::ReadAll,
+            is_built: build.progress == Progress::Done,
         })
     }
 

@@ -44,6 +44,13 @@ impl Tables {
         self.ids.remove(row);
     }
 
+    /// Takes a step with the work that a part has put off until it has all rows. Returns whether that is done.
+    pub(super) fn complete_step(&mut self, part: &Part) -> bool {
+        let Some(Contents::Ranking(ranking)) = self.parts.get_mut(part) else { return true };
+        ranking.complete_step(&self.ids);
+        ranking.is_complete()
+    }
+
     pub(super) fn artifacts(&self) -> usize {
         self.statuses.all_rows().len()
     }
