@@ -1,19 +1,25 @@
 //! Digests of fields. They must never change: replicas compare them, and they are stored.
 
+use smallvec::SmallVec;
+
 use crate::timestamp::Timestamp;
 
 /// Enough for the fields of most facts and projections.
 const FIELDS_BYTES_USUAL: usize = 512;
 
+/// Enough for the names in most keys.
+const NAMES_BYTES_USUAL: usize = 256;
+
 /// Hashes fields so that no two sequences of fields share an encoding: each is preceded by its length.
 ///
 /// The fields are buffered and hashed at once, which is faster than feeding a hasher field by field.
-pub struct Digester(Vec<u8>);
+pub struct Digester(SmallVec<[u8; FIELDS_BYTES_USUAL]>);
 
 impl Digester {
     /// A digester for one purpose; purposes do not share digests.
+    #[inline]
     pub fn new(purpose: &str) -> Self {
-        let mut digester = Self(Vec::with_capacity(FIELDS_BYTES_USUAL));
+        let mut digester = Self(SmallVec::new());
         digester.text(purpose);
         digester
     }
@@ -37,14 +43,25 @@ impl Digester {
     }
 
     pub fn finish_128(&self) -> u128 {
-        u128::from_be_bytes(self.first_bytes())
+        u128::from_be_bytes(hash(&self.0))
     }
 
     pub fn finish_64(&self) -> u64 {
-        u64::from_be_bytes(self.first_bytes())
+        u64::from_be_bytes(hash(&self.0))
     }
+}
 
-    fn first_bytes<const N: usize>(&self) -> [u8; N] {
-        *blake3::hash(&self.0).as_bytes().first_chunk().expect("a BLAKE3 hash has 32 bytes")
+/// Hashes a purpose and some names into a key. None of them holds a zero byte, so one ends each.
+pub fn hash_of_names<const BYTES: usize>(names: &[&str]) -> [u8; BYTES] {
+    let mut joined = SmallVec::<[u8; NAMES_BYTES_USUAL]>::new();
+    for name in names {
+        joined.extend_from_slice(name.as_bytes());
+        joined.push(0);
     }
+    hash(&joined)
+}
+
+/// The first bytes of a BLAKE3 hash.
+fn hash<const BYTES: usize>(bytes: &[u8]) -> [u8; BYTES] {
+    *blake3::hash(bytes).as_bytes().first_chunk().expect("a BLAKE3 hash has 32 bytes")
 }

@@ -38,3 +38,5 @@ pub mod text;
 pub mod time_span;
 pub mod timestamp;
 pub mod tokens;
+
+pub use smol_str::SmolStr;

@@ -24,19 +24,19 @@ macro_rules! text_accessors {
     };
 }
 
-/// Defines a text of at most `$max` bytes that `$check` validates.
+/// Defines a text of at most `$max` bytes that `$check` validates. A short one needs no allocation, and clones share a long one.
 #[macro_export]
 macro_rules! text_newtype {
     ($(#[$doc:meta])* $name:ident, $max:literal, $check:path) => {
         $(#[$doc])*
         #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-        pub struct $name(::std::sync::Arc<str>);
+        pub struct $name($crate::SmolStr);
 
         impl $name {
             pub const BYTES_MAX: usize = $max;
 
             /// Validates a text. The error is the first rule that it breaks.
-            pub fn parse(text: impl Into<::std::sync::Arc<str>>) -> Result<Self, $crate::id::TextRule> {
+            pub fn parse(text: impl Into<$crate::SmolStr>) -> Result<Self, $crate::id::TextRule> {
                 let text = text.into();
                 $check(&text, Self::BYTES_MAX)?;
                 Ok(Self(text))

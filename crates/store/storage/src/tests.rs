@@ -202,7 +202,7 @@ fn pending(key: &str) -> RefDraft {
 
 fn resolved(key: &str, number: u64) -> RefDraft {
     let url = format!("https://forge.example/acme/web/pull/{number}");
-    RefDraft { resolution: Some((number, url, "2026-04-22T18:04:11Z".into())), ..pending(key) }
+    RefDraft { resolution: Some((number, url.into(), "2026-04-22T18:04:11Z".into())), ..pending(key) }
 }
 
 fn with_refs(draft: Draft, produced_refs: Vec<RefDraft>) -> Draft {

@@ -89,11 +89,21 @@ fn configuration() -> Configuration<bincode::config::LittleEndian, bincode::conf
 }
 
 pub fn encode(schema: u8, body: &impl Serialize) -> Vec<u8> {
+    encoded(|value| write(schema, body, value))
+}
+
+fn encoded(write: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
     let mut value = Vec::with_capacity(RECORD_BYTES_USUAL);
-    value.extend([FORMAT_BINCODE_2, schema]);
-    bincode::serde::encode_into_std_write(body, &mut value, configuration())
-        .expect("records have a known shape, and a vector takes every byte");
+    write(&mut value);
     value
+}
+
+/// Replaces the contents of a buffer with a record.
+fn write(schema: u8, body: &impl Serialize, value: &mut Vec<u8>) {
+    value.clear();
+    value.extend([FORMAT_BINCODE_2, schema]);
+    bincode::serde::encode_into_std_write(body, value, configuration())
+        .expect("records have a known shape, and a vector takes every byte");
 }
 
 /// Reads the first field of a body, or the first few as a tuple, and leaves the rest.

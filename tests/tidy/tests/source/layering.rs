@@ -135,7 +135,7 @@ fn the_crates_with_rules_have_only_pure_dependencies() {
     for (folder, pure) in [
         (
             "store/domain",
-            "blake3 encoding_rs humantime percent-encoding serde_json shlex smol_str thiserror time unicode-normalization",
+            "blake3 encoding_rs humantime percent-encoding serde_json shlex smallvec smol_str thiserror time unicode-normalization",
         ),
         ("ledger/domain", "plimsoll-domain thiserror time unicode-normalization uuid"),
         (

@@ -198,7 +198,7 @@ impl<'a> Report<'a> {
         let number = resolution.as_ref().map(|resolution| resolution.number);
         let value = json!({
             "kind": "moved_ref", "artifact_id": transition.artifact, "transition_id": transition.id,
-            "target_repo": key.target_repo, "idempotency_key": key.idempotency_key, "number": number,
+            "target_repo": key.target_repo.as_str(), "idempotency_key": key.idempotency_key.as_str(), "number": number,
         });
         let name = match number {
             Some(number) => format!("{}#{number}", key.target_repo),
@@ -208,9 +208,10 @@ impl<'a> Report<'a> {
     }
 
     pub(super) fn waiting_ref(&mut self, RefTransition { transition, key, .. }: &RefTransition) {
-        let (artifact, repository) = (&transition.artifact, &key.target_repo);
+        let (artifact, repository) = (&transition.artifact, key.target_repo.as_str());
         let value = json!({
-            "kind": "waiting_ref", "artifact_id": artifact, "target_repo": repository, "idempotency_key": key.idempotency_key,
+            "kind": "waiting_ref", "artifact_id": artifact, "target_repo": repository,
+            "idempotency_key": key.idempotency_key.as_str(),
         });
         self.printer.remark_or(&value, || {
             format!("{artifact}: gets a ref in {repository} from its former name in the first run after all nodes are upgraded")
@@ -224,7 +225,7 @@ impl<'a> Report<'a> {
         };
         let value = json!({
             "kind": "moved_mark", "artifact_id": artifact, "transition_id": id,
-            "target_repo": key.target_repo, "idempotency_key": key.idempotency_key, "mark": mark,
+            "target_repo": key.target_repo.as_str(), "idempotency_key": key.idempotency_key.as_str(), "mark": mark,
         });
         self.printer.remark_or(&value, || {
             format!("{artifact}: {} of {} is {mark}, as under its former name", key.idempotency_key, key.target_repo)

@@ -1,6 +1,7 @@
 //! The key that identifies a fact on every replica.
 
 use super::fact::{Body, Fact, IdScope};
+use crate::digester::hash_of_names;
 use crate::id::{ArtifactId, TenantId, TransitionId};
 use crate::timestamp::Timestamp;
 
@@ -31,36 +32,26 @@ impl FactKey {
         match scope {
             IdScope::Tenant => Self::of_transition(tenant, transition),
             IdScope::Artifact => {
-                Self::of_names(&["identity in artifact", tenant.as_str(), artifact.as_str(), transition.as_str()])
+                Self(hash_of_names(&["identity in artifact", tenant.as_str(), artifact.as_str(), transition.as_str()]))
             }
         }
     }
 
     /// The key of the transition that has this id for its whole tenant.
     pub fn of_transition(tenant: &TenantId, transition: &TransitionId) -> Self {
-        Self::of_names(&["identity", tenant.as_str(), transition.as_str()])
+        Self(hash_of_names(&["identity", tenant.as_str(), transition.as_str()]))
     }
 
     pub fn of_tombstone(tenant: &TenantId, artifact: &ArtifactId) -> Self {
-        Self::of_names(&["tombstone", tenant.as_str(), artifact.as_str()])
+        Self(hash_of_names(&["tombstone", tenant.as_str(), artifact.as_str()]))
     }
 
     pub fn of_deletion(tenant: &TenantId, artifact: &ArtifactId, stamp: Timestamp) -> Self {
-        Self::of_names(&["deletion", tenant.as_str(), artifact.as_str(), &stamp.to_string()])
+        Self(hash_of_names(&["deletion", tenant.as_str(), artifact.as_str(), &stamp.to_string()]))
     }
 
     pub const fn bytes(self) -> [u8; Self::BYTES] {
         self.0
-    }
-
-    /// Takes a purpose and some names. None holds a zero byte, so each ends with one.
-    fn of_names(parts: &[&str]) -> Self {
-        let mut names = Vec::with_capacity(parts.iter().map(|part| part.len() + 1).sum());
-        for part in parts {
-            names.extend_from_slice(part.as_bytes());
-            names.push(0);
-        }
-        Self(*blake3::hash(&names).as_bytes().first_chunk().expect("a BLAKE3 hash has 32 bytes"))
     }
 }
 

@@ -110,7 +110,7 @@ fn fact(at: usize, act: &Act) -> Fact {
     };
     let refs = refs.iter().map(|(key, number)| RefDraft {
         target_repo: "acme/web".into(),
-        idempotency_key: format!("k-{key}"),
+        idempotency_key: format!("k-{key}").into(),
         resolution: number.map(|number| (number, "u".into(), "2026-04-22T18:04:11Z".into())),
     });
     let status = (*variant != CALLBACK).then(|| format!("s-{}-{variant}", id % 2));

@@ -76,7 +76,7 @@ impl Metadata {
         )?;
         for (index, (target_repo, idempotency_key)) in refs.into_iter().enumerate() {
             let item = format_args!("{field}[{index}]");
-            if self.ref_marks.insert(RefKey::parse(item, target_repo, idempotency_key)?, mark).is_some() {
+            if self.ref_marks.insert(RefKey::parse(item, target_repo.into(), idempotency_key.into())?, mark).is_some() {
                 return Err(Invalid::new(item, Rule::MarkedTwice));
             }
         }

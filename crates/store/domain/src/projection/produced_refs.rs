@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use smol_str::SmolStr;
+
 use crate::digester::Digester;
 use crate::planted::{self, Bug};
 use crate::timestamp::Timestamp;
@@ -10,13 +12,13 @@ use crate::timestamp::Timestamp;
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RefKey {
     /// The repository it is opened in.
-    pub target_repo: Box<str>,
+    pub target_repo: SmolStr,
     /// Names it within the repository.
-    pub idempotency_key: Box<str>,
+    pub idempotency_key: SmolStr,
 }
 
 impl RefKey {
-    pub const fn text_bytes(&self) -> usize {
+    pub fn text_bytes(&self) -> usize {
         self.target_repo.len() + self.idempotency_key.len()
     }
 }
@@ -27,13 +29,13 @@ pub struct Resolution {
     /// The forge's number: 1 to 2^53 - 1.
     pub number: u64,
     /// Where the forge shows it.
-    pub url: Box<str>,
+    pub url: SmolStr,
     /// When the forge created it: RFC 3339, as it was posted.
-    pub created_at: Box<str>,
+    pub created_at: SmolStr,
 }
 
 impl Resolution {
-    pub const fn text_bytes(&self) -> usize {
+    pub fn text_bytes(&self) -> usize {
         self.url.len() + self.created_at.len()
     }
 

@@ -282,7 +282,7 @@ mod tests {
         assert_eq!(field_of(|draft| draft.produced_refs = vec![pending("k"); 257]), "produced_refs");
         let url = |at: usize| {
             let mut draft = resolved(&at.to_string(), 1);
-            draft.resolution.as_mut().unwrap().1 = "u".repeat(600);
+            draft.resolution.as_mut().unwrap().1 = "u".repeat(600).into();
             draft
         };
         assert_eq!(field_of(|draft| draft.produced_refs = (0..256).map(url).collect()), "produced_refs");
@@ -295,20 +295,20 @@ mod tests {
             field_of(|draft| draft.produced_refs = vec![pending("a"), resolved("b", 0)]),
             "produced_refs[1].number",
         );
-        let with = |change: fn(&mut (u64, String, String))| {
+        let with = |change: fn(&mut (u64, crate::SmolStr, crate::SmolStr))| {
             let mut draft = resolved("a", 1);
             draft.resolution.as_mut().map(change).expect("resolved");
             draft
         };
         assert_eq!(
-            field_of(|draft| draft.produced_refs = vec![with(|resolution| resolution.1.clear())]),
+            field_of(|draft| draft.produced_refs = vec![with(|resolution| resolution.1 = "".into())]),
             "produced_refs[0].url",
         );
         let long_time = format!("2026-04-22T18:04:11.{}Z", "0".repeat(64));
         assert_eq!(
             field_of(|draft| {
                 let mut late = resolved("a", 1);
-                late.resolution.as_mut().unwrap().2 = long_time.clone();
+                late.resolution.as_mut().unwrap().2 = long_time.clone().into();
                 draft.produced_refs = vec![late];
             }),
             "produced_refs[0].created_at",

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::fmt;
 
+use smol_str::SmolStr;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
@@ -52,11 +53,11 @@ pub struct ProducedRef {
 #[derive(Debug, Clone, Default)]
 pub struct RefDraft {
     /// 1 to 256 bytes, no control characters.
-    pub target_repo: String,
+    pub target_repo: SmolStr,
     /// 1 to 256 bytes, no control characters.
-    pub idempotency_key: String,
+    pub idempotency_key: SmolStr,
     /// Number, URL and creation time, of a resolved ref.
-    pub resolution: Option<(u64, String, String)>,
+    pub resolution: Option<(u64, SmolStr, SmolStr)>,
 }
 
 impl RefDraft {
@@ -258,11 +259,11 @@ impl RefKey {
     ///
     /// # Errors
     /// The first field that breaks its rule.
-    pub fn parse(item: impl fmt::Display, target_repo: String, idempotency_key: String) -> Result<Self, Invalid> {
+    pub fn parse(item: impl fmt::Display, target_repo: SmolStr, idempotency_key: SmolStr) -> Result<Self, Invalid> {
         for (name, text) in [("target_repo", &target_repo), ("idempotency_key", &idempotency_key)] {
             check_plain(text, NAME_BYTES_MAX).map_err(|rule| Invalid::new(format_args!("{item}.{name}"), rule))?;
         }
-        Ok(Self { target_repo: target_repo.into(), idempotency_key: idempotency_key.into() })
+        Ok(Self { target_repo, idempotency_key })
     }
 }
 
@@ -294,7 +295,7 @@ impl ProducedRef {
                 plain("created_at", &created_at, TIME_BYTES_MAX)?;
                 OffsetDateTime::parse(&created_at, &Rfc3339)
                     .map_err(|_| Invalid::new(field("created_at"), Rule::NotATime))?;
-                Some(Resolution { number, url: url.into(), created_at: created_at.into() })
+                Some(Resolution { number, url, created_at })
             }
         };
         Ok(Self { key, resolution })

@@ -22,20 +22,17 @@ pub struct Batch {
 
 impl Batch {
     /// Sets a key of at least one byte: not every engine can hold the empty one, so to pass it is a bug and a panic.
-    pub fn put(&mut self, table: Table, key: Vec<u8>, value: Vec<u8>) {
-        self.put_shared(table, key.into(), value.into());
-    }
-
-    /// The same without copying the bytes.
-    pub(crate) fn put_shared(&mut self, table: Table, key: ByteView, value: ByteView) {
+    pub fn put(&mut self, table: Table, key: impl Into<ByteView>, value: impl Into<ByteView>) {
+        let key = key.into();
         assert!(!key.is_empty(), "an empty key is put into {table:?}");
-        self.tables_mut()[table.index()].insert(key, Some(value));
+        self.tables_mut()[table.index()].insert(key, Some(value.into()));
     }
 
     /// Removes a key, present or not. The empty one is a bug, as in [`Batch::put`].
-    pub fn remove(&mut self, table: Table, key: Vec<u8>) {
+    pub fn remove(&mut self, table: Table, key: impl Into<ByteView>) {
+        let key = key.into();
         assert!(!key.is_empty(), "an empty key is removed from {table:?}");
-        self.tables_mut()[table.index()].insert(key.into(), None);
+        self.tables_mut()[table.index()].insert(key, None);
     }
 
     fn tables_mut(&mut self) -> &mut [Writes; Table::EVERY.len()] {

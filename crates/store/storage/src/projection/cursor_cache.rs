@@ -2,6 +2,7 @@
 //!
 //! Every write replaces an entry, so an entry is a few numbers and needs no allocation but its key. The texts are made for each read.
 
+use byteview::ByteView;
 use plimsoll_domain::id::ArtifactId;
 use plimsoll_domain::projection::Token;
 use plimsoll_wire::record::v2::StoredHead;
@@ -67,13 +68,13 @@ impl CursorEntry {
 }
 
 /// Entries by key of [`crate::projection::layout::head`].
-pub(crate) type Cursors = Cache<Vec<u8>, CursorEntry, EntryBytes, Hasher>;
+pub(crate) type Cursors = Cache<ByteView, CursorEntry, EntryBytes, Hasher>;
 
 #[derive(Debug, Clone)]
 pub(crate) struct EntryBytes;
 
-impl Weighter<Vec<u8>, CursorEntry> for EntryBytes {
-    fn weight(&self, key: &Vec<u8>, _: &CursorEntry) -> u64 {
+impl Weighter<ByteView, CursorEntry> for EntryBytes {
+    fn weight(&self, key: &ByteView, _: &CursorEntry) -> u64 {
         (ENTRY_BYTES + key.len()) as u64
     }
 }

@@ -35,11 +35,13 @@
 use std::ops::Bound;
 
 use byteview::ByteView;
+use plimsoll_domain::digester::hash_of_names;
 use plimsoll_domain::id::{ArtifactId, NodeId, TenantId, TransitionId};
 use plimsoll_domain::projection::{FactKey, IdScope, Place, RefKey};
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 use plimsoll_wire::record::RecordError;
 use plimsoll_wire::record::v2::StoredHistory;
+use smallvec::SmallVec;
 
 use crate::engine::{Engine, KeyRange, Table};
 use crate::error::ReadError;
@@ -91,6 +93,9 @@ const ARTIFACT_HASH_BYTES: usize = 12;
 
 /// Of the hash of a ref among those of its artifact.
 const REF_HASH_BYTES: usize = 8;
+
+/// A key that needs no allocation unless it is long.
+pub(crate) type ShortKey = SmallVec<[u8; 96]>;
 
 /// Reads a row of the Meta table; the default where there is none.
 pub(crate) fn read_meta<Value: Default>(
@@ -173,18 +178,16 @@ pub(crate) fn log_sequence(key: &[u8]) -> Option<u64> {
 }
 
 /// Head: the projection of an artifact.
-pub(crate) fn head(tenant: &TenantId, artifact: &ArtifactId) -> Vec<u8> {
+pub(crate) fn head(tenant: &TenantId, artifact: &ArtifactId) -> ShortKey {
     head_of_text(tenant, artifact.as_str())
 }
 
-/// The same, for the writer, whose cache, batch and engine share one key.
-pub(crate) fn shared_head(tenant: &TenantId, artifact: &ArtifactId) -> ByteView {
-    head(tenant, artifact).into()
-}
-
 /// The same for an unchecked text: an invalid id gives a key that no head has.
-pub(crate) fn head_of_text(tenant: &TenantId, artifact: &str) -> Vec<u8> {
-    [tenant.as_str().as_bytes(), &[0], artifact.as_bytes()].concat()
+pub(crate) fn head_of_text(tenant: &TenantId, artifact: &str) -> ShortKey {
+    let mut key = ShortKey::from_slice(tenant.as_str().as_bytes());
+    key.push(0);
+    key.extend_from_slice(artifact.as_bytes());
+    key
 }
 
 /// The artifact of a key of a tenant's projection.
@@ -205,18 +208,21 @@ pub(crate) fn names_of_head(key: &[u8]) -> Option<(TenantId, ArtifactId)> {
 }
 
 /// History and Ref: the prefix of an artifact.
-pub(crate) fn of_artifact(tenant: &TenantId, artifact: &ArtifactId) -> Vec<u8> {
-    hash::<ARTIFACT_HASH_BYTES>("artifact", tenant.as_str(), artifact.as_str()).to_vec()
+pub(crate) fn of_artifact(tenant: &TenantId, artifact: &ArtifactId) -> [u8; ARTIFACT_HASH_BYTES] {
+    hash_of_names(&["artifact", tenant.as_str(), artifact.as_str()])
 }
 
 /// History: the fact of an artifact at a place; `prefix` is [`of_artifact`].
 ///
 /// A place without a writer's time is its stamp. Otherwise the stamp follows that time and the greatest node id, so that it sorts after
 /// all places that were stamped at that time.
-pub(crate) fn history(prefix: &[u8], place: Place) -> Vec<u8> {
-    let bytes = |time: UnixNanos, node: u64| [time.get(), node].into_iter().flat_map(u64::to_be_bytes);
-    let occurred_at = place.occurred_at().into_iter().flat_map(|time| bytes(time, u64::MAX));
-    prefix.iter().copied().chain(occurred_at).chain(bytes(place.stamp().time, place.stamp().node.number())).collect()
+pub(crate) fn history(prefix: &[u8], place: Place) -> ByteView {
+    let occurred_at = place.occurred_at().map(|time| [time.get(), u64::MAX]);
+    let mut key = ShortKey::from_slice(prefix);
+    for number in occurred_at.into_iter().flatten().chain([place.stamp().time.get(), place.stamp().node.number()]) {
+        key.extend_from_slice(&number.to_be_bytes());
+    }
+    ByteView::new(&key)
 }
 
 /// The place of a key of the history.
@@ -240,27 +246,18 @@ pub(crate) fn history_range(
 ) -> Option<KeyRange> {
     let is_empty = before.is_some() && before <= after;
     let apart = in_head.apart.filter(|apart| Some(*apart) > after && !is_empty)?;
-    let start = after.map_or_else(|| Bound::Included(prefix.to_vec()), |after| Bound::Excluded(history(prefix, after)));
+    let key = |place| history(prefix, place).to_vec();
+    let start = after.map_or_else(|| Bound::Included(prefix.to_vec()), |after| Bound::Excluded(key(after)));
     let end = match before.filter(|before| *before <= apart) {
-        Some(before) => Bound::Excluded(history(prefix, before)),
-        None => Bound::Included(history(prefix, apart)),
+        Some(before) => Bound::Excluded(key(before)),
+        None => Bound::Included(key(apart)),
     };
     Some(KeyRange { start, end })
 }
 
 /// Ref: one ref of an artifact; `prefix` is [`of_artifact`].
-pub(crate) fn produced_ref(prefix: &[u8], key: &RefKey) -> Vec<u8> {
-    [prefix, &hash::<REF_HASH_BYTES>("ref", &key.target_repo, &key.idempotency_key)].concat()
-}
-
-/// The first bytes of a BLAKE3 hash of two names, neither of which holds a zero byte.
-fn hash<const BYTES: usize>(purpose: &str, first: &str, second: &str) -> [u8; BYTES] {
-    let mut names = Vec::with_capacity(purpose.len() + first.len() + second.len() + 3);
-    for part in [purpose, first, second] {
-        names.extend_from_slice(part.as_bytes());
-        names.push(0);
-    }
-    *blake3::hash(&names).as_bytes().first_chunk().expect("a BLAKE3 hash has 32 bytes")
+pub(crate) fn produced_ref(prefix: &[u8], key: &RefKey) -> ByteView {
+    ByteView::fused(prefix, &hash_of_names::<REF_HASH_BYTES>(&["ref", &key.target_repo, &key.idempotency_key]))
 }
 
 #[cfg(test)]

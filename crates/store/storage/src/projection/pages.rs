@@ -100,7 +100,7 @@ impl Projections {
             match after {
                 Some(after) if after.as_str().starts_with(prefix) => {
                     let bound = if direction == Direction::Forward { &mut range.start } else { &mut range.end };
-                    *bound = Bound::Excluded(layout::head(tenant, after));
+                    *bound = Bound::Excluded(layout::head(tenant, after).to_vec());
                 }
                 Some(after) if (*prefix < after.as_str()) == (direction == Direction::Forward) => continue,
                 _ => {}

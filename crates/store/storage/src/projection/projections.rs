@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use byteview::ByteView;
 use plimsoll_domain::id::{ArtifactId, Author, NodeId, TenantId, TransitionId};
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::projection::{
@@ -302,7 +303,7 @@ impl Projections {
 
     async fn load_cursor(&self, key: &[u8], artifact: &ArtifactId) -> Result<Option<CursorEntry>, ReadError> {
         let (entry, sequence) = {
-            let guard = match self.shared.cursors.get_value_or_guard(key, None) {
+            let guard = match self.shared.cursors.get_value_or_guard(&ByteView::new(key), None) {
                 GuardResult::Value(entry) => return Ok(Some(entry)),
                 GuardResult::Guard(guard) => guard,
                 GuardResult::Timeout => return Err(ReadError::Failed(StoreFailure::Closed)),

@@ -34,7 +34,7 @@ pub struct Progress {
 }
 
 /// What one group changed, by key of [`crate::projection::layout::head`]: the cursor, and the record of the head.
-pub(crate) type Changed = Vec<(Vec<u8>, CursorEntry, ByteView)>;
+pub(crate) type Changed = Vec<(ByteView, CursorEntry, ByteView)>;
 
 /// Hashes the keys of caches. Drawn from the data directory: a run can be repeated, and names that collide in one node's
 /// cache do not in another's. The key is no secret from readers of the change feed, whose positions tell the incarnation.

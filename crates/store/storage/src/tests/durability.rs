@@ -142,8 +142,8 @@ async fn every_engine_takes_the_largest_transition() {
         let (_directory, engine) = Directory::open(folder.path(), Some(kind), ENGINE).unwrap();
         let store = Fixture::on(engine);
         let large = |at: usize| RefDraft {
-            target_repo: "r".repeat(256),
-            idempotency_key: format!("{at:0>256}"),
+            target_repo: "r".repeat(256).into(),
+            idempotency_key: format!("{at:0>256}").into(),
             resolution: None,
         };
         store.accept(with_refs(draft("spec", "t-1", "x"), (0..256).map(large).collect())).await;

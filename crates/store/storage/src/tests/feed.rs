@@ -105,7 +105,7 @@ async fn an_artifact_that_loses_its_only_status_to_a_title_under_the_same_id_is_
 async fn two_resolutions_of_a_ref_before_the_first_status_are_no_deletion() {
     let store = Fixture::memory();
     for number in [1, 2] {
-        let resolution = Some((number, format!("u-{number}"), "2026-04-22T18:04:11Z".into()));
+        let resolution = Some((number, format!("u-{number}").into(), "2026-04-22T18:04:11Z".into()));
         let produced_refs = vec![RefDraft { target_repo: "acme/web".into(), idempotency_key: "k".into(), resolution }];
         absorb(&store, Draft { status: None, produced_refs, ..draft("spec", "t-1", "x") }, number, 20).await;
     }

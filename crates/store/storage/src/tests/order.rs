@@ -139,7 +139,9 @@ async fn callbacks_under_one_id_cannot_make_a_transition_too_large() {
     let store = Fixture::memory();
     let refs = |resolved_keys: std::ops::Range<u8>| {
         let long = |key: u8| RefDraft {
-            resolution: resolved_keys.contains(&key).then(|| (7, "u".repeat(2_000), "2026-04-22T18:04:11Z".into())),
+            resolution: resolved_keys
+                .contains(&key)
+                .then(|| (7, "u".repeat(2_000).into(), "2026-04-22T18:04:11Z".into())),
             ..pending(&key.to_string())
         };
         with_refs(draft("spec", "t-1", "in_review"), (0..100).map(long).collect())

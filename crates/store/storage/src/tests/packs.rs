@@ -267,7 +267,7 @@ fn as_of_version_1(engine: &Memory, tenant: &TenantId, id: &ArtifactId) {
     let head = v2::decode_head(&engine.get(Table::Head, &key).unwrap().unwrap()).unwrap();
     let v2::StoredRefs::Here(refs) = head.refs else { panic!("the refs are few") };
     let mut batch = Batch::default();
-    batch.put(Table::Head, key, v1::encode_head(&head.projection, head.sequence));
+    batch.put(Table::Head, key.as_slice(), v1::encode_head(&head.projection, head.sequence));
     for (stamp, place) in head.history.recent {
         assert_eq!(place.offset, 0, "each is in a group of its own");
         batch.put(Table::History, layout::history(&prefix, stamp), v1::encode_number(place.sequence));

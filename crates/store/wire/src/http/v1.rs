@@ -409,11 +409,13 @@ impl From<ProducedRef> for RefDraft {
     fn from(produced: ProducedRef) -> Self {
         match produced {
             ProducedRef::Pending { target_repo, idempotency_key } => {
-                Self { target_repo, idempotency_key, resolution: None }
+                Self { target_repo: target_repo.into(), idempotency_key: idempotency_key.into(), resolution: None }
             }
-            ProducedRef::Resolved { target_repo, idempotency_key, number, url, created_at } => {
-                Self { target_repo, idempotency_key, resolution: Some((number, url, created_at)) }
-            }
+            ProducedRef::Resolved { target_repo, idempotency_key, number, url, created_at } => Self {
+                target_repo: target_repo.into(),
+                idempotency_key: idempotency_key.into(),
+                resolution: Some((number, url.into(), created_at.into())),
+            },
         }
     }
 }

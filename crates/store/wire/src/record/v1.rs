@@ -253,14 +253,9 @@ impl<'a> From<&'a ProducedRef> for RefV1<'a> {
 
 impl From<RefV1<'_>> for RefDraft {
     fn from(stored: RefV1<'_>) -> Self {
-        let resolution = stored
-            .resolution
-            .map(|resolution| (resolution.number, resolution.url.to_owned(), resolution.created_at.to_owned()));
-        Self {
-            target_repo: stored.target_repo.to_owned(),
-            idempotency_key: stored.idempotency_key.to_owned(),
-            resolution,
-        }
+        let resolution =
+            stored.resolution.map(|ResolutionV1 { number, url, created_at }| (number, url.into(), created_at.into()));
+        Self { target_repo: stored.target_repo.into(), idempotency_key: stored.idempotency_key.into(), resolution }
     }
 }
 

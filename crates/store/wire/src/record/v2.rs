@@ -19,7 +19,7 @@ use super::v4::{self, HeadV4};
 use super::v5::{self, EncodedHeadV5, HeadV5};
 use super::v6;
 use super::v7::{self, HeadV7};
-use super::{FORMAT_FRAMES, RecordError, body_of, decode, decode_start, encode, is_v1, schema_of};
+use super::{FORMAT_FRAMES, RecordError, body_of, decode, decode_start, encoded, is_v1, schema_of, write};
 
 const SCHEMA: u8 = 2;
 
@@ -119,6 +119,11 @@ impl TryFrom<FactLocationV2> for FactLocation {
 
 /// Writes a head in the oldest version that can hold it: this one, or one from [3](super::v3) to [7](super::v7).
 pub fn encode_head(head: &StoredHead) -> Vec<u8> {
+    encoded(|value| write_head(head, value))
+}
+
+/// The same into a buffer that is used again.
+pub fn write_head(head: &StoredHead, value: &mut Vec<u8>) {
     let refs = match &head.refs {
         StoredRefs::Here(refs) => Some(refs.iter().map(|(key, state)| RefRowV1::of(key, state)).collect()),
         StoredRefs::Apart => None,
@@ -137,17 +142,17 @@ pub fn encode_head(head: &StoredHead) -> Vec<u8> {
         // Most heads with a run need no times, and every post writes its head.
         let times = HeadV3::is_needed_for(head).then(|| HeadV3::of(head));
         let texts = HeadV4::of(&head.projection).unwrap_or_default();
-        return encode(v7::SCHEMA, &(base, texts, times, run, named.unwrap_or_default()));
+        return write(v7::SCHEMA, &(base, texts, times, run, named.unwrap_or_default()), value);
     }
     if named.is_some() || head.projection.has_undo_marks {
         let schema = if head.projection.has_undo_marks { v6::SCHEMA } else { v5::SCHEMA };
         let texts = HeadV4::of(&head.projection).unwrap_or_default();
-        return encode(schema, &(base, HeadV3::of(head), texts, named.unwrap_or_default()));
+        return write(schema, &(base, HeadV3::of(head), texts, named.unwrap_or_default()), value);
     }
     match HeadV4::of(&head.projection) {
-        Some(metadata) => encode(v4::SCHEMA, &(base, HeadV3::of(head), metadata)),
-        None if HeadV3::is_needed_for(head) => encode(v3::SCHEMA, &(base, HeadV3::of(head))),
-        None => encode(SCHEMA, &base),
+        Some(metadata) => write(v4::SCHEMA, &(base, HeadV3::of(head), metadata), value),
+        None if HeadV3::is_needed_for(head) => write(v3::SCHEMA, &(base, HeadV3::of(head)), value),
+        None => write(SCHEMA, &base, value),
     }
 }
 
@@ -208,12 +213,11 @@ pub fn scan_head(value: &[u8]) -> Result<ScannedHead<'_>, RecordError> {
     let v1::StoredHead { mut projection, sequence } = head.try_into()?;
     projection.has_undo_marks = schema_of(value) == Some(v6::SCHEMA);
     let place = |stamp: StampV1| projection::Place::from(Timestamp::from(stamp));
-    let recent = recent.into_iter().map(|(stamp, location)| Ok((place(stamp), location.try_into()?)));
-    let history =
-        StoredHistory { apart: history_apart.map(place), recent: recent.collect::<Result<_, RecordError>>()? };
+    let recent = convert_all(recent, |(stamp, location)| Ok((place(stamp), location.try_into()?)))?;
+    let history = StoredHistory { apart: history_apart.map(place), recent };
     let refs = match refs {
         None => StoredRefs::Apart,
-        Some(refs) => StoredRefs::Here(refs.into_iter().map(<_>::try_from).collect::<Result<_, RecordError>>()?),
+        Some(refs) => StoredRefs::Here(convert_all(refs, <_>::try_from)?),
     };
     if let StoredRefs::Here(refs) = &refs {
         check_refs(refs, projection.refs.count)?;
@@ -238,6 +242,18 @@ pub fn scan_head(value: &[u8]) -> Result<ScannedHead<'_>, RecordError> {
     Ok(ScannedHead { base: head, named })
 }
 
+/// Leaves room for the entry that the next write adds. Collecting results would grow the list several times.
+fn convert_all<Stored, Entry>(
+    stored: Vec<Stored>,
+    convert: impl Fn(Stored) -> Result<Entry, RecordError>,
+) -> Result<Vec<Entry>, RecordError> {
+    let mut entries = Vec::with_capacity(stored.len() + usize::from(!stored.is_empty()));
+    for one in stored {
+        entries.push(convert(one)?);
+    }
+    Ok(entries)
+}
+
 fn check_refs(refs: &[(RefKey, RefState)], counted: u64) -> Result<(), RecordError> {
     if !refs.is_sorted_by(|(one, _), (next, _)| one < next) {
         return Err(RecordError::Order);
@@ -249,7 +265,12 @@ fn check_refs(refs: &[(RefKey, RefState)], counted: u64) -> Result<(), RecordErr
 }
 
 pub fn encode_location(location: FactLocation) -> Vec<u8> {
-    encode(SCHEMA, &FactLocationV2(location.sequence, location.offset))
+    encoded(|value| write_location(location, value))
+}
+
+/// The same into a buffer that is used again.
+pub fn write_location(location: FactLocation, value: &mut Vec<u8>) {
+    write(SCHEMA, &FactLocationV2(location.sequence, location.offset), value);
 }
 
 /// Reads a location; a bare sequence of version 1 too.

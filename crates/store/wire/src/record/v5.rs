@@ -231,7 +231,7 @@ impl<'a> MarkV5<'a> {
     }
 
     fn read(self) -> Result<(RefKey, RefMark), RecordError> {
-        let key = RefKey::parse("mark", self.target_repo.to_owned(), self.idempotency_key.to_owned())?;
+        let key = RefKey::parse("mark", self.target_repo.into(), self.idempotency_key.into())?;
         Ok((key, if self.is_removed { RefMark::Removed } else { RefMark::Restored }))
     }
 }

@@ -249,14 +249,14 @@ impl History {
     }
 
     async fn track(&self, artifact: u8, number: u64) {
-        let resolution = Some((number, url_of(number).to_string(), NOW.to_text()));
+        let resolution = Some((number, url_of(number).to_string().into(), NOW.to_text().into()));
         let draft = Draft {
             artifact_id: artifact_id(artifact),
             transition_id: format!("t{}", self.operations),
             status: Some(format!("status-{}", self.operations)),
             produced_refs: vec![RefDraft {
-                target_repo: "acme/web".to_owned(),
-                idempotency_key: format!("k{number}"),
+                target_repo: "acme/web".into(),
+                idempotency_key: format!("k{number}").into(),
                 resolution,
             }],
             ..Draft::default()

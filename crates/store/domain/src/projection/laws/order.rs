@@ -68,7 +68,8 @@ fn logs() -> impl Strategy<Value = Vec<(Entry, Vec<Step>)>> {
 /// `None` for the title of a commit that changes none.
 fn transition(time: u64, form: Form) -> Option<Transition> {
     let resolution = (form != Form::Original).then(|| (time, "u".into(), "2026-04-22T18:04:11Z".into()));
-    let refs = vec![RefDraft { target_repo: "acme/web".into(), idempotency_key: format!("k-{time}"), resolution }];
+    let refs =
+        vec![RefDraft { target_repo: "acme/web".into(), idempotency_key: format!("k-{time}").into(), resolution }];
     let (id, status, refs, metadata) = match form {
         Form::Callback => (format!("callback-{time}"), None, refs, Metadata::parse(None, None)),
         Form::Title => (format!("title-{time}"), None, Vec::new(), Metadata::parse(Some(title_at(time)?), None)),

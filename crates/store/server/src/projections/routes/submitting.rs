@@ -159,9 +159,9 @@ mod tests {
     fn refs_are_requested_together_and_an_unknown_one_again_individually() {
         let key = |number: usize| RefKey { target_repo: "r".into(), idempotency_key: format!("k-{number}").into() };
         let draft = |number: usize| RefDraft {
-            target_repo: "r".to_owned(),
-            idempotency_key: format!("k-{number}"),
-            resolution: Some((1, "u".to_owned(), "2026-04-22T18:04:11Z".to_owned())),
+            target_repo: "r".into(),
+            idempotency_key: format!("k-{number}").into(),
+            resolution: Some((1, "u".into(), "2026-04-22T18:04:11Z".into())),
         };
         let asked = |transition: &Transition, unknown, last: Option<Vec<RefKey>>| {
             let said = Asked { silent: Vec::new(), is_catching_up: false, is_known: true };

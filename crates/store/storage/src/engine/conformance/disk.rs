@@ -76,7 +76,7 @@ pub(super) fn disk_usage_grows_with_the_data(place: &EngineFolder) {
         let mut batch = Batch::default();
         for key in 0..100_u32 {
             let noise = (0..2_000_u32).map(|at| (at.wrapping_mul(2_654_435_761) ^ key.wrapping_mul(round)) as u8);
-            batch.put(Table::Log, [round.to_be_bytes(), key.to_be_bytes()].concat(), noise.collect());
+            batch.put(Table::Log, [round.to_be_bytes(), key.to_be_bytes()].concat(), Vec::from_iter(noise));
         }
         engine.commit(batch).unwrap();
         engine.sync().unwrap();

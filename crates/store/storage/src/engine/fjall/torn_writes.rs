@@ -161,7 +161,7 @@ mod tests {
             for row in 0..4 {
                 // fjall packs what repeats itself.
                 let value = (0..2_500_u64).flat_map(|place| xxh3_64(&place.to_le_bytes()).to_le_bytes());
-                batch.put(Table::Log, vec![number, row], value.collect());
+                batch.put(Table::Log, vec![number, row], Vec::from_iter(value));
             }
             engine.commit(batch).unwrap();
             engine.sync().unwrap();

@@ -63,7 +63,7 @@ pub(crate) struct Kept {
 
 impl KeptMentions {
     /// The index of an artifact, which may not be loaded. Ordinary posts keep it up to date, but do not keep it alive.
-    pub(crate) fn take(&mut self, head_key: &ByteView, changes_the_past: bool, now: UnixNanos) -> Kept {
+    pub(crate) fn take(&mut self, head_key: &[u8], changes_the_past: bool, now: UnixNanos) -> Kept {
         let Some(kept) = self.indexes.remove(head_key) else {
             return Kept { mentions: Mentions::default(), needed_at: now };
         };
@@ -72,10 +72,10 @@ impl KeptMentions {
     }
 
     /// Keeps nothing for a history that fits its head, which is quick to read again.
-    pub(crate) fn keep(&mut self, head_key: &ByteView, kept: Kept, head: &StoredHead) {
+    pub(crate) fn keep(&mut self, head_key: &[u8], kept: Kept, head: &StoredHead) {
         if kept.mentions.is_loaded() && head.history.apart.is_some() {
             self.bytes += kept.mentions.bytes();
-            self.indexes.insert(head_key.clone(), kept);
+            self.indexes.insert(head_key.into(), kept);
         }
     }
 

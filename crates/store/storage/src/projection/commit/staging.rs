@@ -44,6 +44,8 @@ pub(crate) struct Staging {
     /// The writer has one. It learns of each fact that is put here.
     filter: Option<KeyFilter>,
     read_packs: RefCell<ReadPacks>,
+    /// Records are encoded here, and then copied into the batch.
+    record: Vec<u8>,
 }
 
 /// A fact that is here, and where.
@@ -74,8 +76,8 @@ pub(crate) type LocalRow = (Vec<u8>, Vec<u8>);
 
 impl Staging {
     pub(crate) fn over(engine: &Arc<dyn Engine>) -> Self {
-        let (batch, packing, read_packs) = Default::default();
-        Self { engine: Arc::clone(engine), batch, packing, filter: None, read_packs }
+        let (batch, packing, read_packs, record) = Default::default();
+        Self { engine: Arc::clone(engine), batch, packing, filter: None, read_packs, record }
     }
 
     /// The same, where the engine is not asked for facts that `filter` excludes.
@@ -83,15 +85,24 @@ impl Staging {
         Self { filter: Some(filter), ..self }
     }
 
-    pub(crate) fn put(&mut self, table: Table, key: Vec<u8>, value: Vec<u8>) {
+    pub(crate) fn put(&mut self, table: Table, key: impl Into<ByteView>, value: impl Into<ByteView>) {
         self.batch.put(table, key, value);
     }
 
-    pub(super) fn put_shared(&mut self, table: Table, key: ByteView, value: ByteView) {
-        self.batch.put_shared(table, key, value);
+    /// Returns the record, whose bytes the batch shares.
+    pub(super) fn put_head(&mut self, key: ByteView, head: &StoredHead) -> ByteView {
+        v2::write_head(head, &mut self.record);
+        let record = ByteView::new(&self.record);
+        self.put(Table::Head, key, record.clone());
+        record
     }
 
-    pub(crate) fn remove(&mut self, table: Table, key: Vec<u8>) {
+    fn put_location(&mut self, table: Table, key: impl Into<ByteView>, location: FactLocation) {
+        v2::write_location(location, &mut self.record);
+        self.batch.put(table, key, self.record.as_slice());
+    }
+
+    pub(crate) fn remove(&mut self, table: Table, key: impl Into<ByteView>) {
         self.batch.remove(table, key);
     }
 
@@ -296,7 +307,7 @@ impl Staging {
         let record = v1::encode_fact(tenant, fact);
         let bytes = record.len() as u64;
         let location = self.packing.push(&mut self.batch, sequence, record);
-        self.put_shared(Table::Identity, key.bytes().into(), v2::encode_location(location).into());
+        self.put_location(Table::Identity, key.bytes(), location);
         if let Some(filter) = &mut self.filter {
             filter.insert(key);
         }
@@ -341,7 +352,7 @@ impl Staging {
     ) {
         let prefix = || layout::of_artifact(tenant, artifact);
         if Some(place) <= history.apart {
-            return self.put(Table::History, layout::history(&prefix(), place), v2::encode_location(location));
+            return self.put_location(Table::History, layout::history(&prefix(), place), location);
         }
         match history.recent.binary_search_by_key(&place, |(place, _)| *place) {
             Ok(at) => history.recent[at].1 = location,
@@ -352,7 +363,7 @@ impl Staging {
         }
         let prefix = prefix();
         for (place, location) in history.recent.drain(..RECENT_MAX / 2) {
-            self.batch.put(Table::History, layout::history(&prefix, place), v2::encode_location(location));
+            self.put_location(Table::History, layout::history(&prefix, place), location);
             history.apart = Some(place);
         }
     }

@@ -25,6 +25,7 @@ use std::thread;
 use std::time::Duration;
 
 use byteview::ByteView;
+use indexmap::IndexMap;
 use plimsoll_domain::clock::{Clock, DriftExceeded};
 use plimsoll_domain::coverage::{self, Mark};
 use plimsoll_domain::id::{ArtifactId, Author, NodeId, TenantId};
@@ -57,7 +58,7 @@ use crate::projection::compaction_schedule::Compactions;
 use crate::projection::cursor_cache::CursorEntry;
 use crate::projection::layout;
 use crate::projection::range_fingerprints::{CheckpointWhen, FactChange, RangeFingerprints};
-use crate::projection::shared::{Changed, Shared};
+use crate::projection::shared::{Changed, Hasher, Shared};
 
 /// The most groups that are committed and not yet synced: one at the disk, one that waits for it, so that neither stage
 /// waits for the other unless it is the slower one.
@@ -125,8 +126,8 @@ pub struct Writer {
     room: Room,
     fence: Option<Fence>,
     staging: Staging,
-    /// By key of [`layout::head`]. A head is large, and the map would move it at each insertion if it were not boxed.
-    changed: BTreeMap<ByteView, Box<Change>>,
+    /// By key of [`layout::head`], in the order of their first changes, so that a simulation repeats.
+    changed: IndexMap<ByteView, Change, Hasher>,
     changed_usages: BTreeSet<TenantId>,
     fact_changes: Vec<FactChange>,
     /// The oldest tombstone that has deleted an artifact with history.
@@ -199,7 +200,7 @@ impl Writer {
             fence: None,
             staging: Staging::over(&(Arc::clone(&disk) as _))
                 .with_filter(KeyFilter::new(filter_bytes, fingerprint.count)),
-            changed: BTreeMap::new(),
+            changed: IndexMap::with_hasher(shared.hasher.clone()),
             changed_usages: BTreeSet::new(),
             fact_changes: Vec::new(),
             oldest_retirement: None,
@@ -478,11 +479,10 @@ impl Writer {
         self.keep_clock();
         self.mark_log();
         let mut changed = Changed::with_capacity(self.changed.len());
-        for (key, change) in std::mem::take(&mut self.changed) {
-            let record = ByteView::from(v2::encode_head(&change.head));
-            changed.push((key.to_vec(), CursorEntry::of(change.token, &change.head), record.clone()));
+        for (key, Change { token, head }) in self.changed.drain(..) {
+            let record = self.staging.put_head(key.clone(), &head);
             self.heads.insert(key.clone(), record.clone());
-            self.staging.put_shared(Table::Head, key, record);
+            changed.push((key, CursorEntry::of(token, &head), record));
         }
         self.staging.put(Table::Meta, layout::SEQUENCE.to_vec(), v1::encode_number(self.sequence));
         self.staging.put(Table::Meta, layout::FINGERPRINT.to_vec(), v1::encode_fingerprint(self.fingerprint));
@@ -873,7 +873,7 @@ impl Writer {
         }
         // Before anything else can fail: the head must not name a removed fact.
         let token = token_of(&head.projection, artifact);
-        self.change(layout::shared_head(tenant, artifact), token, head);
+        self.change(&layout::head(tenant, artifact), token, head);
         if is_bare {
             for (key, _) in self.staging.scan(Table::Meta, &layout::reuses(tenant, artifact))? {
                 self.staging.remove(Table::Meta, key);
@@ -980,7 +980,7 @@ impl Writer {
                 self.replace(tenant, &mut head, &fact, Some(&fact))?;
             }
             if head.projection.winner != Some(old) {
-                self.change(layout::shared_head(tenant, artifact), token, head);
+                self.change(&layout::head(tenant, artifact), token, head);
             }
         }
         if let Some(total) = total {
@@ -1019,7 +1019,7 @@ impl Writer {
         mut rows: RefRows,
     ) -> Result<Accepted, WriteError> {
         let artifact = fact.artifact();
-        let head_key = layout::shared_head(tenant, artifact);
+        let head_key = layout::head(tenant, artifact);
         let mut kept = self.mentions.take(&head_key, known.is_some(), self.now);
         let history = self.staging.history_of(tenant, artifact, &head.history, &self.shared.writing);
         let stored = known.as_ref().map(|known| &known.fact);
@@ -1064,7 +1064,7 @@ impl Writer {
         self.append(tenant, &mut head, usage, &merged.fact);
         let accepted = Accepted { repeated: false, stored_at: Some(head.sequence), ..unchanged };
         self.note_if_retired(&head);
-        self.change(head_key, accepted.token, head);
+        self.change(&head_key, accepted.token, head);
         Ok(accepted)
     }
 
@@ -1123,7 +1123,7 @@ impl Writer {
     ) -> Result<Option<LocalRow>, ReadError> {
         let [removed, added] = [removed, added].map(|fact| fact.filter(|fact| !fact.counts_for_quota()));
         let Some((fact, upgrade)) = removed.or(added).zip(self.upgrade.as_ref()) else { return Ok(None) };
-        if upgrade.next_head.as_ref().is_some_and(|next| layout::head(tenant, fact.artifact()) >= *next) {
+        if upgrade.next_head.as_ref().is_some_and(|next| layout::head(tenant, fact.artifact())[..] >= next[..]) {
             return Ok(None);
         }
         let [removed, added] = [removed, added].map(|fact| fact.map(|fact| StoredUsage::of(tenant, fact)));
@@ -1193,8 +1193,8 @@ impl Writer {
     }
 
     /// Stages an artifact's new head.
-    fn change(&mut self, head_key: ByteView, token: Token, head: StoredHead) {
-        self.changed.insert(head_key, Box::new(Change { token, head }));
+    fn change(&mut self, head_key: &[u8], token: Token, head: StoredHead) {
+        self.changed.insert(head_key.into(), Change { token, head });
     }
 
     /// The rows of the refs that some transitions of one artifact name.
@@ -1260,16 +1260,16 @@ impl Writer {
     }
 
     fn head(&mut self, tenant: &TenantId, artifact: &ArtifactId) -> Result<StoredHead, ReadError> {
-        let key = layout::shared_head(tenant, artifact);
-        if let Some(change) = self.changed.get(&key) {
+        let key = layout::head(tenant, artifact);
+        if let Some(change) = self.changed.get(key.as_slice()) {
             return Ok(change.head.clone());
         }
-        if let Some(record) = self.heads.get(&key) {
+        if let Some(record) = self.heads.get(key.as_slice()) {
             return Ok(v2::decode_head(record)?);
         }
         let Some(record) = self.staging.get(Table::Head, &key)? else { return Ok(StoredHead::default()) };
         let head = v2::decode_head(&record)?;
-        self.heads.insert(key, record.into());
+        self.heads.insert(key.as_slice().into(), record.into());
         Ok(head)
     }
 }

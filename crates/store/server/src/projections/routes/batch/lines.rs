@@ -3,6 +3,7 @@
 use axum::body::Body;
 use bytes::{Buf, BytesMut};
 use http_body_util::BodyExt;
+use memchr::memchr;
 use plimsoll_wire::problem::Kind;
 use tokio::time::Instant;
 
@@ -117,7 +118,7 @@ impl Lines {
         }
         while self.group.len() < GROUP_LINES_MAX && self.group_bytes < GROUP_BYTES_MAX {
             let unsearched = &self.buffer[self.searched..];
-            if let Some(at) = unsearched.iter().position(|byte| *byte == b'\n') {
+            if let Some(at) = memchr(b'\n', unsearched) {
                 let line = self.buffer.split_to(self.searched + at);
                 self.buffer.advance(1);
                 self.searched = 0;
