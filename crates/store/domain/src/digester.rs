@@ -51,7 +51,7 @@ impl Digester {
     }
 }
 
-/// Hashes a purpose and some names into a key. None of them holds a zero byte, so one ends each.
+/// Hashes a purpose and some names into a key. A zero byte ends each name, so no name may contain one.
 pub fn hash_of_names<const BYTES: usize>(names: &[&str]) -> [u8; BYTES] {
     let mut joined = SmallVec::<[u8; NAMES_BYTES_USUAL]>::new();
     for name in names {

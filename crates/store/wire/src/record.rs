@@ -92,9 +92,9 @@ pub fn encode(schema: u8, body: &impl Serialize) -> Vec<u8> {
     encoded(|value| write(schema, body, value))
 }
 
-fn encoded(write: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
+fn encoded(fill: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
     let mut value = Vec::with_capacity(RECORD_BYTES_USUAL);
-    write(&mut value);
+    fill(&mut value);
     value
 }
 

@@ -198,7 +198,7 @@ fn clues_in(transition: &Transition, status: Option<&Status>) -> Vec<Clue> {
     let mut clues = Vec::from_iter(status.cloned().map(Clue::Status));
     clues.extend(metadata.fields().map(Clue::Field));
     clues.extend(keys.cloned().map(Clue::Ref));
-    clues.extend(transition.resolutions().map(|(_, resolution)| Clue::RefUrl(resolution.url.as_str().into())));
+    clues.extend(transition.resolutions().map(|(_, resolution)| Clue::RefUrl(resolution.url.clone())));
     clues
 }
 

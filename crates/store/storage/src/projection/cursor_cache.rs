@@ -1,6 +1,6 @@
 //! Cursors, and the cache that holds the durable ones.
 //!
-//! Every write replaces an entry, so an entry is a few numbers and needs no allocation but its key. The texts are made for each read.
+//! Every write replaces an entry, so an entry is a few numbers, and shares its key with the batch. The texts are made for each read.
 
 use byteview::ByteView;
 use plimsoll_domain::id::ArtifactId;

@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use parking_lot::Mutex;
+use plimsoll_domain::SmolStr;
 use plimsoll_domain::id::{ArtifactId, Status, TenantId, TransitionId};
 use plimsoll_domain::projection::{Field, RefKey, Selection};
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
@@ -38,7 +39,7 @@ pub(super) enum Clue {
     Field(Field),
     Ref(RefKey),
     /// The copy of a resolved ref can have another key.
-    RefUrl(Box<str>),
+    RefUrl(SmolStr),
 }
 
 /// What is known about the deletions of one artifact. A purge after one deletion also takes the transitions of all earlier ones.

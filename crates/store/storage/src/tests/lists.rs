@@ -210,6 +210,34 @@ async fn an_index_that_is_built_between_writes_misses_none_of_them() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn writes_between_the_last_steps_of_a_ranking_are_in_their_places() {
+    let (store, heads) = open(1 << 26);
+    store.fill(&store.tenant, 200, "open").await;
+    let id = |number: usize| format!("{number:05}");
+    let mut statuses = std::collections::BTreeMap::from_iter((0..200).map(|number| (id(number), "open")));
+    // Reading the heads takes 13 steps, and inserting their rows as many again.
+    for round in 0..20 {
+        tokio::select! {
+            biased;
+            _ = store.pages(ListFilter::default(), "status", 1_000) => panic!("the build needs more steps"),
+            () = async {} => {}
+        }
+        let deleted = id(round * 10);
+        store.projections.retire(&store.tenant, artifact(&deleted), Expectation::Any, author()).await.unwrap();
+        statuses.remove(&deleted);
+        for changed in [id(199 - round * 10), format!("{deleted}-new")] {
+            store.accept(draft(&changed, &changed, "done")).await;
+            statuses.insert(changed, "done");
+        }
+    }
+    heads.store(0, Ordering::SeqCst);
+    let mut expected = Vec::from_iter(statuses.keys().cloned());
+    expected.sort_by_key(|id| statuses[id]);
+    assert_eq!(store.pages(ListFilter::default(), "status", 1_000).await.concat(), expected);
+    assert_eq!(heads.load(Ordering::SeqCst), 0, "the last writes came after all heads were read");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_read_whose_caller_has_stalled_holds_up_no_other_and_a_dropped_scan_ends() {
     let (store, heads) = open(1 << 26);
     store.fill(&store.tenant, 600, "open").await;

@@ -122,7 +122,7 @@ pub fn encode_head(head: &StoredHead) -> Vec<u8> {
     encoded(|value| write_head(head, value))
 }
 
-/// The same into a buffer that is used again.
+/// The same, in place of the contents of a buffer.
 pub fn write_head(head: &StoredHead, value: &mut Vec<u8>) {
     let refs = match &head.refs {
         StoredRefs::Here(refs) => Some(refs.iter().map(|(key, state)| RefRowV1::of(key, state)).collect()),
@@ -268,7 +268,7 @@ pub fn encode_location(location: FactLocation) -> Vec<u8> {
     encoded(|value| write_location(location, value))
 }
 
-/// The same into a buffer that is used again.
+/// The same, in place of the contents of a buffer.
 pub fn write_location(location: FactLocation, value: &mut Vec<u8>) {
     write(SCHEMA, &FactLocationV2(location.sequence, location.offset), value);
 }

@@ -10,7 +10,7 @@ use plimsoll_domain::timestamp::Timestamp;
 
 use super::generations::{Generations, hash};
 
-/// A generation of this many refs takes about 20 MiB.
+/// A generation of this many refs takes about 20 MiB, and half of that with short artifact ids.
 const PULL_REQUESTS_MAX: usize = 250_000;
 
 /// A conflict is found if fewer refs were resolved between its two sides. A generation takes about 4 MiB.

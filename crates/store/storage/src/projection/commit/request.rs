@@ -105,7 +105,7 @@ const REQUEST_BYTES: usize = 512;
 
 /// About what a transition takes in memory.
 pub(super) fn bytes_of(transition: &Transition) -> usize {
-    REQUEST_BYTES + 64 * transition.refs().len() + transition.text_bytes()
+    REQUEST_BYTES + size_of_val(transition.refs()) + transition.text_bytes()
 }
 
 /// The later of the times in a post, and its field. The post's timestamp must not be earlier.

@@ -126,7 +126,7 @@ pub struct Writer {
     room: Room,
     fence: Option<Fence>,
     staging: Staging,
-    /// By key of [`layout::head`], in the order of their first changes, so that a simulation repeats.
+    /// By key of [`layout::head`]. The order of this map does not depend on its hashes, so a simulation repeats on any machine.
     changed: IndexMap<ByteView, Change, Hasher>,
     changed_usages: BTreeSet<TenantId>,
     fact_changes: Vec<FactChange>,
@@ -484,8 +484,10 @@ impl Writer {
             self.heads.insert(key.clone(), record.clone());
             changed.push((key, CursorEntry::of(token, &head), record));
         }
-        self.staging.put(Table::Meta, layout::SEQUENCE.to_vec(), v1::encode_number(self.sequence));
-        self.staging.put(Table::Meta, layout::FINGERPRINT.to_vec(), v1::encode_fingerprint(self.fingerprint));
+        // An index of lists compares its rows faster if it gets new ids in their order.
+        changed.sort_unstable_by(|(one, ..), (other, ..)| one[..].cmp(other));
+        self.staging.put(Table::Meta, layout::SEQUENCE, v1::encode_number(self.sequence));
+        self.staging.put(Table::Meta, layout::FINGERPRINT, v1::encode_fingerprint(self.fingerprint));
         Decision { batch: self.staging.take_batch(), changed, fact_changes }
     }
 
@@ -904,20 +906,20 @@ impl Writer {
     fn need_compaction(&mut self) {
         self.compactions_needed += 1;
         let count = v1::encode_number(self.compactions_needed);
-        self.staging.put(Table::Meta, layout::COMPACTION_NEEDED.to_vec(), count);
+        self.staging.put(Table::Meta, layout::COMPACTION_NEEDED, count);
     }
 
     // The upgrade to the current format: see [`crate::projection::upgrade`].
 
     fn raise_format(&mut self) {
         let upgrade = StoredUpgrade { next_head: (self.fingerprint.count > 0).then(Vec::new), corrected: None };
-        self.staging.put(Table::Meta, layout::FORMAT.to_vec(), v1::encode_number(format::CURRENT));
+        self.staging.put(Table::Meta, layout::FORMAT, v1::encode_number(format::CURRENT));
         self.keep_upgrade(upgrade);
         Format::CURRENT.announce();
     }
 
     fn keep_upgrade(&mut self, upgrade: StoredUpgrade) {
-        self.staging.put(Table::Meta, layout::UPGRADE.to_vec(), v7::encode_upgrade(&upgrade));
+        self.staging.put(Table::Meta, layout::UPGRADE, v7::encode_upgrade(&upgrade));
         self.upgrade = Some(upgrade);
     }
 
@@ -1053,7 +1055,7 @@ impl Writer {
         self.staging.keep_local_rows(local_rows.into_iter().flatten().chain(uncounted));
         if let Some(replaced) = removal.as_ref().map(|removal| &removal.known.fact) {
             if replaced.id_scope != merged.fact.id_scope {
-                self.staging.remove(Table::Identity, FactKey::of(tenant, replaced).bytes().to_vec());
+                self.staging.remove(Table::Identity, FactKey::of(tenant, replaced).bytes());
             }
             if merged.erases_from(replaced) {
                 self.need_compaction();
@@ -1103,7 +1105,7 @@ impl Writer {
             self.append(tenant, head, usage, successor);
         } else {
             self.set_usage(tenant, usage);
-            self.staging.remove(Table::Identity, FactKey::of(tenant, fact).bytes().to_vec());
+            self.staging.remove(Table::Identity, FactKey::of(tenant, fact).bytes());
         }
         Ok(())
     }
@@ -1235,7 +1237,7 @@ impl Writer {
     fn keep_clock(&mut self) {
         let high_water = self.clock.high_water().get();
         if !planted::has(Bug::HighWaterNotPersisted) {
-            self.staging.put(Table::Meta, layout::CLOCK.to_vec(), v1::encode_number(high_water));
+            self.staging.put(Table::Meta, layout::CLOCK, v1::encode_number(high_water));
         }
     }
 

@@ -120,7 +120,7 @@ impl Index {
     /// The step can be repeated.
     pub(super) fn build_step(&mut self, engine: &dyn Engine, tenant: &TenantId, part: &Part) -> Result<(), ReadError> {
         self.read_heads(engine, tenant, part)?;
-        for (part, build) in self.builds.iter_mut().filter(|(_, build)| build.progress == Progress::ReadAll) {
+        if let Some(build) = self.builds.get_mut(part).filter(|build| build.progress == Progress::ReadAll) {
             self.is_changing = true;
             if self.tables.complete_step(part) {
                 build.progress = Progress::Done;

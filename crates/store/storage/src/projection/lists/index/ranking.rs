@@ -20,7 +20,7 @@ pub(super) struct Ranking {
     /// By row. Once the ranking is complete, `sorted` has exactly the rows whose keys are not empty.
     pub(super) keys: Slices<u8>,
     pub(super) sorted: SortedRows,
-    /// It has every row with a key that `sorted` lacks, and perhaps some that have changed since.
+    /// The rows with a key that `sorted` lacks, and perhaps some that have changed since they were collected.
     waiting: WaitingRows,
     is_collecting: bool,
 }
@@ -58,7 +58,7 @@ impl Ranking {
         }
     }
 
-    pub(super) fn is_complete(&self) -> bool {
+    pub(super) const fn is_complete(&self) -> bool {
         !self.is_collecting && self.waiting.is_empty()
     }
 

@@ -12,25 +12,27 @@ use super::slices::Slices;
 /// Rows are sorted this many at a time, while their keys are still in the processor's cache.
 const RUN_ROWS_MAX: usize = if cfg!(test) { 4 } else { 1_024 };
 
-/// Gives rows back in the order of their keys. A row whose key changes meanwhile comes too early or too late, but it comes.
+/// Gives rows back in the order of their keys. A row whose key changes meanwhile is still returned, but perhaps out of order.
 #[derive(Default)]
 pub(super) struct WaitingRows {
     unsorted: Vec<u32>,
     runs: BinaryHeap<Reverse<Run>>,
+    rows: usize,
 }
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Run {
-    /// A copy of the key of `first`, so that comparing two runs reads no other memory.
+    /// A copy of the key of `first`, so that comparing two runs does not look their keys up.
     key: ByteView,
     first: u32,
-    /// The least is last.
+    /// In descending order.
     rest: Vec<u32>,
 }
 
 impl WaitingRows {
     pub(super) fn push(&mut self, row: u32, keys: &Slices<u8>) {
         self.unsorted.push(row);
+        self.rows += 1;
         if self.unsorted.len() == RUN_ROWS_MAX {
             self.close_run(keys);
         }
@@ -41,19 +43,27 @@ impl WaitingRows {
         let mut least = self.runs.peek_mut()?;
         let Reverse(run) = &mut *least;
         let row = run.first;
+        // All runs empty at about the same time, so each has to give its memory back on the way.
+        if run.rest.len() < run.rest.capacity() / 2 {
+            run.rest.shrink_to_fit();
+        }
         match run.rest.pop() {
             Some(next) => (run.key, run.first) = (keys.get(next).into(), next),
             None => drop(PeekMut::pop(least)),
         }
+        self.rows -= 1;
+        if self.is_empty() {
+            self.runs.shrink_to_fit();
+        }
         Some(row)
     }
 
-    pub(super) fn is_empty(&self) -> bool {
-        self.unsorted.is_empty() && self.runs.is_empty()
+    pub(super) const fn is_empty(&self) -> bool {
+        self.rows == 0
     }
 
     pub(super) fn bytes(&self) -> usize {
-        (self.unsorted.capacity() + self.runs.len() * RUN_ROWS_MAX) * size_of::<u32>()
+        self.rows * size_of::<u32>() + self.runs.capacity() * size_of::<Run>()
     }
 
     fn close_run(&mut self, keys: &Slices<u8>) {
