@@ -6,7 +6,6 @@ use std::cmp::Ordering;
 use std::fmt;
 
 use super::attribute::AttributeName;
-use super::group::status_group;
 use super::sort_key::{SortDirection, SortKey, split_attribute_order};
 use crate::timestamp::UnixNanos;
 
@@ -64,9 +63,7 @@ impl ListOrder {
             OrderKey::Id => SortKey(Vec::new()),
             OrderKey::Since => SortKey::of_time(artifact.since(), self.direction),
             OrderKey::Title => SortKey::of_texts(artifact.title().as_slice(), self.direction),
-            OrderKey::Status => {
-                SortKey::of_texts(&[&status_group(artifact.status()), artifact.status()], self.direction)
-            }
+            OrderKey::Status => SortKey::of_status(artifact.status(), self.direction),
             OrderKey::Attribute(name) => artifact.attribute_key(name, self.direction),
         }
     }

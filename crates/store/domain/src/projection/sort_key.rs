@@ -3,6 +3,7 @@
 //! Numbers come first, by their size. Texts follow, ignoring case, and a run of digits within one counts as a number: `3.9` comes before
 //! `3.10`. A list is ordered by its items. Artifacts without a value come last in both directions.
 
+use super::group::status_group;
 use crate::timestamp::UnixNanos;
 
 /// Values that agree this far count as equal. The key is a part of the address of the next page.
@@ -61,12 +62,30 @@ impl SortKey {
         if texts.is_empty() {
             return Self(vec![NO_VALUE]);
         }
+        Self::of_items(direction, |key| {
+            for text in texts {
+                push_text(key, text);
+                key.push(END_OF_ITEM);
+            }
+        })
+    }
+
+    /// The statuses of a group stay together. Groups such as `sev 1` and `sev 01` are equal as texts, so their bytes tell them apart.
+    pub fn of_status(status: &str, direction: SortDirection) -> Self {
+        let group = status_group(status);
+        Self::of_items(direction, |key| {
+            push_text(key, &group);
+            key.push(END_OF_ITEM);
+            key.extend(group.bytes().map(|byte| byte.max(b' ')));
+            key.push(END_OF_ITEM);
+            push_text(key, status);
+        })
+    }
+
+    fn of_items(direction: SortDirection, push_items: impl FnOnce(&mut Vec<u8>)) -> Self {
         let mut key = Vec::with_capacity(32);
         key.push(TEXT);
-        for text in texts {
-            push_text(&mut key, text);
-            key.push(END_OF_ITEM);
-        }
+        push_items(&mut key);
         key.truncate(KEY_BYTES_MAX);
         key.push(END);
         Self::directed(key, direction)
@@ -121,6 +140,14 @@ mod tests {
         for direction in [Ascending, Descending] {
             assert!(keys(direction).iter().all(|key| *key < SortKey::of_texts(&[], direction)));
         }
+    }
+
+    #[test]
+    fn groups_that_differ_only_in_leading_zeros_do_not_mix() {
+        let statuses = ["Phase-01", "Phase-01: late", "Phase-1", "Phase-1: late", "Phase-2", "Phase-10"];
+        let keys = |direction| statuses.map(|status| SortKey::of_status(status, direction));
+        assert!(keys(Ascending).is_sorted_by(|one, next| one < next));
+        assert!(keys(Descending).is_sorted_by(|one, next| one > next));
     }
 
     proptest! {
