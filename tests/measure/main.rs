@@ -18,6 +18,7 @@ mod fleet;
 mod floor;
 mod footprint;
 mod healing;
+mod interfaces;
 mod joining;
 mod ledger;
 mod lists;
@@ -60,7 +61,7 @@ const ALL: &str = "all";
 const HOW_TO_COMPARE: &str =
     "To check for regressions, set PLIMSOLL_TEST_OLD_BINARY to the program of the previous release.";
 
-const MEASURES: [Measure; 35] = [
+const MEASURES: [Measure; 36] = [
     ("writes", "posts, batches and a join, beside the previous release", writes::measure),
     ("copies", "posts that wait for a second copy, beside those that do not", copies::measure),
     ("distance", "round trips of each job with 200 ms between regions, beside etcd", distance::measure),
@@ -99,6 +100,7 @@ const MEASURES: [Measure; 35] = [
     ("repositories", "histories of 25,000 and of a million commits, beside git tag --contains", repositories::measure),
     ("backups", "a crash, backups and a restore, with a million transitions", backups::measure),
     ("console", "first paint and live updates in Chromium", console::measure),
+    ("interfaces", "every route, command and page, and both clients, with ten times the data", interfaces::measure),
     ("calibration", "the figures of the simulator, beside those of real nodes", calibration::measure),
 ];
 
