@@ -111,7 +111,8 @@ fn bench(program: &Path, operation: &str, options: &str) -> Result<Load, String>
 /// Returns the rate at which a new node fetches all writes, from its start until it is ready.
 fn join(program: &Path) -> Result<f64, String> {
     let folder = tempfile::tempdir().map_err(|error| error.to_string())?;
-    let peers = Vec::from_iter(free_ports(2).into_iter().map(|port| format!("127.0.0.1:{port}")));
+    // On 127.0.0.1, a connection of the load could take the second port before its node starts.
+    let peers = Vec::from_iter(free_ports(2).into_iter().map(|port| format!("127.0.0.2:{port}")));
     let start = |name: &str, arguments: &[&str]| {
         let start = Start::of_program(program, &folder.path().join(name));
         start.arguments(&["--only", "projections", "--region", name]).arguments(arguments).start()
