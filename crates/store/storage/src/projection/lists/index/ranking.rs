@@ -56,6 +56,9 @@ impl Ranking {
             let Some(row) = self.waiting.pop(&self.keys) else { break };
             self.insert(ids, row);
         }
+        if self.waiting.is_empty() {
+            self.waiting = WaitingRows::default();
+        }
     }
 
     pub(super) const fn is_complete(&self) -> bool {

@@ -52,9 +52,6 @@ impl WaitingRows {
             None => drop(PeekMut::pop(least)),
         }
         self.rows -= 1;
-        if self.is_empty() {
-            self.runs.shrink_to_fit();
-        }
         Some(row)
     }
 
