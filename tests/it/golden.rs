@@ -119,7 +119,7 @@ fn golden_facts() {
         RefDraft {
             target_repo: "acme/api".into(),
             idempotency_key: "k-0".into(),
-            resolution: Some((96, resolution().url.into(), resolution().created_at.into())),
+            resolution: Some((96, resolution().url, resolution().created_at)),
         },
     ];
     let transition = Transition::parse("spec-login-flow", "t-1", Some("in_review"), refs, Metadata::default()).unwrap();

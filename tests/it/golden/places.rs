@@ -16,7 +16,7 @@ fn with_time() -> v1::StoredFact {
 
 #[test]
 fn golden_facts_with_times_authors_and_callbacks() {
-    let resolution = Some((96, resolution().url.into(), resolution().created_at.into()));
+    let resolution = Some((96, resolution().url, resolution().created_at));
     let refs = vec![RefDraft { target_repo: "acme/api".into(), idempotency_key: "k-0".into(), resolution }];
     let callback = Transition::parse("spec-login-flow", "t-2", None, refs, Metadata::default()).unwrap();
     let tombstone = Body::Tombstone(ArtifactId::parse("spec-login-flow").unwrap());
