@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
+use smallvec::SmallVec;
 use unicode_normalization::UnicodeNormalization as _;
 
 /// Within a word of a search, each of these stands for any of them.
@@ -28,7 +29,7 @@ impl SearchTerm {
 
     /// Whether each word is in one of the texts.
     pub fn matches<'a>(&self, texts: impl IntoIterator<Item = &'a str>) -> bool {
-        let texts = Vec::from_iter(texts.into_iter().map(folded));
+        let texts: SmallVec<[_; 2]> = texts.into_iter().map(folded).collect();
         self.words().all(|word| texts.iter().any(|text| word.is_in(text)))
     }
 

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use percent_encoding::percent_decode_str;
+use smallvec::SmallVec;
 use unicode_normalization::UnicodeNormalization as _;
 
 use super::attribute::AttributeValue;
@@ -47,8 +48,11 @@ impl SoughtText {
     }
 
     pub fn is_in(&self, value: &str) -> bool {
-        let has_spelling = |reading: &Cow<'_, str>| self.spellings.iter().any(|text| reading.contains(text.as_str()));
-        value.contains(&self.given) || readings(value).iter().any(has_spelling)
+        value.contains(&self.given) || self.is_in_one_of(&readings([value]))
+    }
+
+    fn is_in_one_of(&self, readings: &Readings<'_>) -> bool {
+        readings.iter().any(|reading| self.spellings.iter().any(|text| reading.contains(text.as_str())))
     }
 
     /// A text with commas becomes a list when `track` reads it from a document.
@@ -62,15 +66,29 @@ impl SoughtText {
 
     /// Whether one of these texts has it, or a search would find it in them together.
     pub(super) fn resembles<'a>(&self, texts: impl IntoIterator<Item = &'a str>) -> bool {
-        let texts = Vec::from_iter(texts);
-        let readings = Vec::from_iter(texts.iter().flat_map(|text| readings(text)));
-        self.search.matches(readings.iter().map(AsRef::as_ref)) || texts.iter().any(|text| self.is_in(text))
+        let mut has_given = false;
+        let readings = readings(texts.into_iter().inspect(|text| has_given |= text.contains(&self.given)));
+        has_given || self.is_in_one_of(&readings) || self.search.matches(readings.iter().map(AsRef::as_ref))
     }
 }
 
-/// A value as it looks, and as it looks after each percent-decoding. In the query of a URL, `+` may be a space.
-fn readings(value: &str) -> Vec<Cow<'_, str>> {
-    let mut readings = vec![as_it_looks(value)];
+/// An erasure reads every text of every write, and most have a single reading.
+type Readings<'a> = SmallVec<[Cow<'a, str>; 2]>;
+
+/// Each value as it looks, and as it looks after each percent-decoding.
+fn readings<'a>(values: impl IntoIterator<Item = &'a str>) -> Readings<'a> {
+    let mut readings = Readings::new();
+    for value in values {
+        readings.push(as_it_looks(value));
+        if value.bytes().any(|byte| matches!(byte, b'%' | b'+')) {
+            add_decodings(value, &mut readings);
+        }
+    }
+    readings
+}
+
+/// In the query of a URL, `+` may be a space.
+fn add_decodings(value: &str, readings: &mut Readings<'_>) {
     let mut encoded = Cow::Borrowed(value);
     for _ in 0..DECODINGS_MAX {
         if encoded.contains('+') {
@@ -81,7 +99,6 @@ fn readings(value: &str) -> Vec<Cow<'_, str>> {
         readings.push(as_it_looks(&decoded).into_owned().into());
         encoded = decoded.into();
     }
-    readings
 }
 
 /// A text without invisible characters, in Unicode's form NFKC, with plain quotes and dashes, and with one space for any run of them.

@@ -4,10 +4,11 @@
 //! nothing. So a repair can stop anywhere, and be repeated.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use plimsoll_domain::id::{ArtifactId, TenantId};
 use plimsoll_domain::projection::{
-    Effect, Erasure, Fact, Field, ProducedRef, Projection, Purge, RefState, Repair, Selection,
+    Effect, Erasure, Fact, Field, ProducedRef, Projection, Purge, RefState, Repair, Repeats, Selection,
 };
 use plimsoll_domain::timestamp::UnixNanos;
 
@@ -31,6 +32,17 @@ pub struct RepairJob {
     pub order: RepairOrder,
     pub selection: Selection,
     pub mode: RepairMode,
+}
+
+impl RepairJob {
+    /// Whether the repair may change or report a selected write. The erasure of a text selects the whole log, and concerns little of it.
+    fn may_concern(&self, fact: &Fact, repeats: &Repeats) -> bool {
+        let Repair::Erase(erasure) = &self.order.repair else { return true };
+        // Only a fact with two stamps can have a losing content, which has texts of its own.
+        fact.first != fact.last
+            || self.order.repair.effect_on(fact, self.order.started_at) != Effect::None
+            || !erasure.places_left_in(fact, repeats).is_empty()
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -95,12 +107,18 @@ impl Projections {
         notes: &mut RepairNotes,
     ) -> Result<RepairStep, WriteError> {
         let searched = Selection { includes_remainders: true, ..job.selection.clone() };
-        let page = self.writes(tenant, &searched, (LogOrder::OldestFirst, Some(after)), STEP_WRITES_MAX).await?;
+        let has_selected = AtomicBool::new(false);
+        let is_wanted = |fact: &Fact, repeats: &Repeats| {
+            has_selected.fetch_or(job.selection.matches(fact), Ordering::Relaxed);
+            job.may_concern(fact, repeats)
+        };
+        let from = (LogOrder::OldestFirst, Some(after));
+        let page = self.wanted_writes(tenant, (&searched, &is_wanted), from, STEP_WRITES_MAX).await?;
         let mut step = RepairStep { next: (!page.is_last).then_some(page.reached), ..RepairStep::default() };
         let effect_on = |write: &Logged| job.order.repair.effect_on(&write.fact, job.order.started_at);
         let (mut selected, repeated): (Vec<Logged>, Vec<Logged>) =
             page.writes.into_iter().partition(|write| job.selection.matches(&write.fact));
-        step.has_selected = !selected.is_empty();
+        step.has_selected = has_selected.into_inner();
         // What a purge has left cannot be repaired, but its names may have the text of an erasure.
         if let Repair::Erase(erasure) = &job.order.repair {
             step.remainders = self.text_left_in(tenant, erasure, &selected).await?;

@@ -25,6 +25,10 @@ const FACTS_MAX: u64 = 50_000;
 /// A page ends with the write that reaches this size.
 const BYTES_MAX: usize = 2 << 20;
 
+type IsWanted<'a> = &'a (dyn Fn(&Fact, &Repeats) -> bool + Sync);
+
+const ALL: IsWanted<'_> = &|_, _| true;
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LogOrder {
     OldestFirst,
@@ -68,15 +72,26 @@ impl Projections {
         (order, reached): (LogOrder, Option<u64>),
         limit: usize,
     ) -> Result<LogPage, ReadError> {
-        if let Some(artifact) = &selection.artifact {
-            let read = || Collector::new(self, tenant, selection, limit).of_artifact(artifact, order, reached);
-            if let Some(page) = retry_if_moved(read).await? {
-                return Ok(page);
-            }
+        self.wanted_writes(tenant, (selection, ALL), (order, reached), limit).await
+    }
+
+    /// Like [`Projections::writes`], with a further filter. A write that it leaves out costs no read of its artifact.
+    pub(super) async fn wanted_writes(
+        &self,
+        tenant: &TenantId,
+        (selection, is_wanted): (&Selection, IsWanted<'_>),
+        (order, reached): (LogOrder, Option<u64>),
+        limit: usize,
+    ) -> Result<LogPage, ReadError> {
+        let collector = || Collector { is_wanted, ..Collector::new(self, tenant, selection, limit) };
+        if let Some(artifact) = &selection.artifact
+            && let Some(page) = retry_if_moved(|| collector().of_artifact(artifact, order, reached)).await?
+        {
+            return Ok(page);
         }
         match order {
-            LogOrder::OldestFirst => self.writes_after(tenant, selection, reached.unwrap_or(0), limit).await,
-            LogOrder::NewestFirst => Collector::new(self, tenant, selection, limit).backward(reached).await,
+            LogOrder::OldestFirst => collector().forward(reached.unwrap_or(0)).await,
+            LogOrder::NewestFirst => collector().backward(reached).await,
         }
     }
 
@@ -88,7 +103,6 @@ impl Projections {
         after: u64,
         limit: usize,
     ) -> Result<LogPage, ReadError> {
-        let after = after.max(self.sequence_before(selection.since)?);
         Collector::new(self, tenant, selection, limit).forward(after).await
     }
 
@@ -115,6 +129,7 @@ struct Collector<'a> {
     projections: &'a Projections,
     tenant: &'a TenantId,
     selection: &'a Selection,
+    is_wanted: IsWanted<'a>,
     limit: usize,
     writes: Vec<Logged>,
     bytes: usize,
@@ -124,11 +139,12 @@ struct Collector<'a> {
 
 impl<'a> Collector<'a> {
     const fn new(projections: &'a Projections, tenant: &'a TenantId, selection: &'a Selection, limit: usize) -> Self {
-        Self { projections, tenant, selection, limit, writes: Vec::new(), bytes: 0, newest: 0 }
+        Self { projections, tenant, selection, is_wanted: ALL, limit, writes: Vec::new(), bytes: 0, newest: 0 }
     }
 
     async fn forward(mut self, after: u64) -> Result<LogPage, ReadError> {
         let projections = self.projections;
+        let after = after.max(projections.sequence_before(self.selection.since)?);
         let mut reached = after;
         let mut moved_up_to = 0;
         loop {
@@ -249,6 +265,9 @@ impl<'a> Collector<'a> {
         let is_selected = |repeat: &Signature| self.selection.matches_acceptance(Some(&repeat.author), repeat.stamp);
         let has_selected_repeat = repeats.backdated.iter().chain(&repeats.resolved).any(is_selected);
         if !self.selection.matches(&fact) && !has_selected_repeat && !self.selection.matches_repair_of(&fact) {
+            return Ok(());
+        }
+        if !(self.is_wanted)(&fact, &repeats) {
             return Ok(());
         }
         let projection = self.projection_for(&fact)?;

@@ -210,6 +210,21 @@ async fn one_write_is_found_without_reading_the_history_of_its_artifact() {
 }
 
 #[tokio::test]
+async fn an_erasure_reads_no_artifact_whose_writes_lack_its_text() {
+    let counted = Counted::new();
+    let store = &counted.store;
+    import(store, (0..500).map(|at| titled(draft(&format!("a-{at}"), &format!("t-{at}"), "open"), "harmless"))).await;
+    store.accept_from("ann", titled(draft("b", "t", "open"), "hunter2")).await;
+    for (text, changed) in [("hunter2", 1), ("nowhere", 0)] {
+        let job = RepairJob { mode: RepairMode::Count, ..store.job(erasure_of(text), Selection::default()) };
+        let (cost, step) = counted.cost(store.projections.repair(&store.tenant, &job, 0)).await;
+        let step = step.unwrap();
+        assert_eq!((step.changed, step.has_selected, step.next), (changed, true, None), "{text}");
+        assert!(cost < 100, "{cost} reads for {text}");
+    }
+}
+
+#[tokio::test]
 async fn reads_let_other_tasks_run_while_they_pass_undone_writes() {
     let counted = Counted::new();
     let Fixture { projections, tenant, .. } = &counted.store;
