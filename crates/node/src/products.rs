@@ -15,6 +15,7 @@ use plimsoll_ledger_server::repositories::all::Repositories;
 use plimsoll_ledger_server::repositories::fetching;
 use plimsoll_ledger_server::validation::state::Validation;
 use plimsoll_ledger_server::whereabouts::comparisons_in_progress::ComparisonsInProgress;
+use plimsoll_ledger_server::whereabouts::counted_gaps::CountedGaps;
 use plimsoll_ledger_server::whereabouts::lookup::Indexes;
 use plimsoll_ledger_server::whereabouts::merge_times::MergeTimes;
 use plimsoll_ledger_server::whereabouts::state::WhereState;
@@ -101,6 +102,7 @@ impl Products {
             environments: Arc::clone(&environments),
             merge_times: MergeTimes::default(),
             comparisons: ComparisonsInProgress::default(),
+            gaps: CountedGaps::default(),
         });
 
         announcements::start(supervisor, &forges, &environments, &options.webhooks);

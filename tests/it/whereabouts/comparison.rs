@@ -74,6 +74,30 @@ fn nothing_stands_in_for_an_earlier_environment_that_runs_an_unknown_commit() {
 }
 
 #[test]
+fn the_count_of_waiting_changes_follows_a_reported_merge_and_a_new_commit() {
+    let team = follow(1);
+    team.succeeds(&["deployed", "v1.0.0", "--to", "eu"]);
+    team.trunk.git(&["switch", "-c", "cart"]);
+    change(&team, "cart", "Add a cart");
+    change(&team, "cart", "Mend the cart");
+    team.trunk.git(&["switch", "main"]);
+    team.trunk.git(&["merge", "--no-ff", "--message", "Bring the cart", "cart"]);
+    let merge = team.trunk.git(&["rev-parse", "HEAD"]);
+    change(&team, "fix", "Stop charging twice (#2)");
+    until_step(&team, "#2", "merged merged main");
+    let arriving = || team.trunk.node().get("/rollout/environments").json()["items"][0]["gap"]["arrives"].clone();
+    assert_eq!([arriving(), arriving()], [3, 3]);
+
+    let url = "https://github.com/acme/web/pull/7";
+    team.put("/pull-requests/state", &json!({"pr_url": url, "pr_state": "merged", "merge_commit": merge.trim()}));
+    assert_eq!(arriving(), 2);
+
+    change(&team, "login", "Add a login (#3)");
+    until_step(&team, "#3", "merged merged main");
+    assert_eq!(arriving(), 3);
+}
+
+#[test]
 fn later_pages_compare_the_same_commits_after_the_environment_has_moved() {
     let team = follow(1);
     let [.., head] = [2, 3].map(|number| change(&team, "file", &format!("Change (#{number})")));

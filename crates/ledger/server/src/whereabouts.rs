@@ -8,7 +8,7 @@
 //! - `comparison` is the same backwards: the changes between two `sides`. `explanation` has the words of both, and
 //!   `source` tells both which commit a package or a deployment names.
 //! - `metrics` measures each environment with such comparisons, which `merge_times` caches.
-//! - `rollout` has overviews of many environments and many changes.
+//! - `rollout` has overviews of many environments and many changes. `counted_gaps` keeps its counts.
 //! - `lookup` is what they all read. Its indexes are in memory and derived, so they need no format: `plimsoll_server::projections::artifact_index` and
 //!   `package_index`.
 //!
@@ -21,6 +21,7 @@ mod branch_steps;
 pub(crate) mod comparison;
 mod comparison_route;
 pub mod comparisons_in_progress;
+pub mod counted_gaps;
 mod deployment_steps;
 pub(crate) mod explanation;
 mod located_change;

@@ -68,6 +68,12 @@ impl PullRequestUrl {
         self.0.trim_end_matches(|letter: char| letter.is_ascii_digit())
     }
 
+    /// Another pull request of its repository, without the cost of parsing. This URL must end with its number.
+    #[must_use]
+    pub fn with_number(&self, number: u64) -> Self {
+        Self(format!("{}{number}", self.before_number()).into())
+    }
+
     fn read(text: &str) -> Result<Self, NotAPullRequest> {
         let text = text.trim();
         if text.len() > URL_BYTES_MAX {

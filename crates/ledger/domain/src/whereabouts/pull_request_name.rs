@@ -143,6 +143,9 @@ mod tests {
             let (url, name) = (url(text), PullRequestName::parse(name).unwrap());
             assert_eq!(PullRequestName::of(&url).as_ref(), Some(&name), "{text}");
             assert!(name.urls_at(url.forge()).contains(&url), "{text}");
+            let first = PullRequestName { number: 1, ..name.clone() }.urls_at(url.forge());
+            let renumbered = Vec::from_iter(first.iter().map(|url| url.with_number(name.number)));
+            assert_eq!(renumbered, name.urls_at(url.forge()), "{text}");
         }
     }
 

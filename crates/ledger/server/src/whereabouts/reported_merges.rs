@@ -1,10 +1,9 @@
 //! The merges that the ledger has for one repository.
 
-use std::cell::RefCell;
+use std::cell::{OnceCell, RefCell};
 use std::collections::BTreeSet;
 
 use plimsoll_conventions::history::{Changes, History, Number, ReportedMerge, ReportedMerges, Sign};
-use plimsoll_ledger_domain::directives::PullRequestUrl;
 use plimsoll_ledger_domain::validation::CommitId;
 use plimsoll_ledger_domain::whereabouts::{PullRequestId, PullRequestName};
 use plimsoll_ledger_storage::{Ledger, LedgerError};
@@ -16,6 +15,8 @@ pub(crate) struct LedgerMerges<'a> {
     ledger: &'a Ledger,
     repository: &'a Followed,
     forges: BTreeSet<String>,
+    /// The URLs that pull request number 1 could have. Those of the others differ only in their number.
+    possible_ids: OnceCell<Vec<PullRequestId>>,
     /// A read that has failed, so that the result is incomplete.
     error: RefCell<Option<LedgerError>>,
 }
@@ -28,12 +29,20 @@ pub(crate) fn with_changes<Answer>(
     ask: impl FnOnce(&Changes<'_, LedgerMerges<'_>>) -> Answer,
 ) -> Result<Answer, LedgerError> {
     let forges = ledger.forges(&repository.settings.tenant)?;
-    let reports = LedgerMerges { ledger, repository, forges, error: RefCell::default() };
+    let reports = LedgerMerges { ledger, repository, forges, possible_ids: OnceCell::new(), error: RefCell::default() };
     let answer = ask(&Changes { history, reports: &reports });
     reports.error.into_inner().map_or(Ok(answer), Err)
 }
 
 impl LedgerMerges<'_> {
+    fn possible_ids(&self) -> &[PullRequestId] {
+        self.possible_ids.get_or_init(|| {
+            let Some(repository) = self.repository.name.clone() else { return Vec::new() };
+            let name = PullRequestName { repository, number: 1 };
+            self.forges.iter().flat_map(|forge| name.urls_at(forge)).map(PullRequestId::at).collect()
+        })
+    }
+
     fn checked<Value>(&self, read: Result<Value, LedgerError>) -> Option<Value> {
         read.map_err(|error| self.error.replace(Some(error))).ok()
     }
@@ -49,12 +58,11 @@ impl ReportedMerges for LedgerMerges<'_> {
     }
 
     fn merge_of(&self, number: Number) -> Option<ReportedMerge> {
-        let name = PullRequestName { repository: self.repository.name.clone()?, number: number.value.into() };
         let tenant = &self.repository.settings.tenant;
         // At GitLab, `#7` is an issue, and has nothing to do with `!7`.
-        let is_meant =
-            |url: &PullRequestUrl| number.sign != Sign::Hash || !PullRequestId::at(url.clone()).is_at_gitlab();
-        self.forges.iter().flat_map(|forge| name.urls_at(forge)).filter(is_meant).find_map(|url| {
+        let is_meant = |id: &&PullRequestId| number.sign != Sign::Hash || !id.is_at_gitlab();
+        self.possible_ids().iter().filter(is_meant).find_map(|id| {
+            let url = id.url.as_ref()?.with_number(number.value.into());
             let commit = self.checked(self.ledger.merge_commit(tenant, &url))??.commit;
             let title = self.checked(self.ledger.merge_description(tenant, &url))?.and_then(|merge| merge.title);
             Some(ReportedMerge { commit, title })

@@ -8,6 +8,7 @@ use plimsoll_server::http::error::ApiError;
 use plimsoll_wire::problem::Kind;
 
 use super::comparisons_in_progress::ComparisonsInProgress;
+use super::counted_gaps::CountedGaps;
 use super::lookup::Indexes;
 use super::merge_times::MergeTimes;
 use crate::environments::state::AllEnvironments;
@@ -20,6 +21,7 @@ pub struct WhereState {
     pub environments: Arc<AllEnvironments>,
     pub merge_times: MergeTimes,
     pub comparisons: ComparisonsInProgress,
+    pub gaps: CountedGaps,
 }
 
 impl WhereState {

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::Response;
-use plimsoll_conventions::history::Direction;
 use plimsoll_ledger_domain::environments::Environment;
 use plimsoll_ledger_storage::LedgerError;
 use plimsoll_ledger_wire::http::v1::{RolloutEnvironment, RolloutEnvironmentList, RolloutGap};
@@ -19,6 +18,7 @@ use super::{Filter, WAIT_MAX};
 use crate::ledger::documented_problems::OfLedgerRead;
 use crate::ledger::requests::Reading;
 use crate::whereabouts::comparison::Comparer;
+use crate::whereabouts::counted_gaps::Gap;
 use crate::whereabouts::sides::{Side, Sides};
 use crate::whereabouts::state::WhereState;
 
@@ -82,7 +82,7 @@ pub(crate) async fn list_rollout_environments(
                 list.items.push(RolloutEnvironment {
                     repository: repository_name.clone(),
                     runs: Some(side.to_json(&comparer)),
-                    gap: if is_brief() { None } else { gap(&sides, side, &linked).await? },
+                    gap: if is_brief() { None } else { gap(&state, &sides, side, &linked).await? },
                     ..unlinked(environment)?
                 });
             }
@@ -97,11 +97,13 @@ pub(crate) async fn list_rollout_environments(
     Ok(reading.answer(&list))
 }
 
-async fn gap(sides: &Sides<'_>, side: &Side, all: &[Side]) -> Result<Option<RolloutGap>, LedgerError> {
+async fn gap(
+    state: &WhereState,
+    sides: &Sides<'_>,
+    side: &Side,
+    all: &[Side],
+) -> Result<Option<RolloutGap>, LedgerError> {
     let Some(upstream) = sides.upstream_of(side, all).await? else { return Ok(None) };
-    let Ok(differences) = sides.comparer.between(sides.environments.ledger, side.commit, upstream.commit).await? else {
-        return Ok(None);
-    };
-    let arrives = differences.iter().filter(|one| one.direction == Direction::Arrives).count() as u64;
-    Ok(Some(RolloutGap { to: upstream.to_json(sides.comparer), arrives, leaves: differences.len() as u64 - arrives }))
+    let gap = state.gaps.between(sides.environments.ledger, sides.comparer, [side.commit, upstream.commit]).await?;
+    Ok(gap.ok().map(|Gap { arrives, leaves }| RolloutGap { to: upstream.to_json(sides.comparer), arrives, leaves }))
 }
