@@ -14,6 +14,7 @@ use plimsoll_node::EngineKind;
 use plimsoll_node::platform::system_time;
 use plimsoll_node::restore::{Restore, RestoreError};
 use serde_json::{Value, json};
+use tokio::task::spawn_blocking;
 
 use super::archive::incomplete_path;
 use super::repairs::{amended_facts, name_of};
@@ -265,7 +266,9 @@ impl Backup {
                 }
             }
         }
-        file.finish(&digest(&saved.digest)?)?;
+        let digest = digest(&saved.digest)?;
+        // On its own thread, so that several files are synced at once.
+        spawn_blocking(move || file.finish(&digest)).await??;
         Ok(None)
     }
 
