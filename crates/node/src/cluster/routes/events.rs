@@ -297,6 +297,7 @@ impl Reader {
         if !page.events.is_empty() || patience.is_zero() {
             return Ok(page);
         }
+        self.since = page.next_since;
         let _permit = self.app.requests.limits.waits.acquire_as(&self.caller)?;
         let _counted = self.app.metrics.waiter();
         let deadline = Instant::now() + patience;
