@@ -133,7 +133,7 @@ kinds! {
     NoSuchMember = "no-such-member", 404, "The cluster has no such member";
     /// The directive, revision, package or file does not exist.
     NotFound = "not-found", 404, "Not found in the ledger";
-    /// The tenant has not uploaded bytes with this digest: upload them first.
+    /// The tenant has no bytes with this digest: upload them. An upload gets this if the last package with the same bytes is removed at that moment: repeat the upload.
     BytesNotHere = "bytes-not-here", 404, "The bytes are not stored yet";
     /// The route exists, with other methods: see the header `Allow`.
     MethodNotAllowed = "method-not-allowed", 405, "The route does not support this method";
