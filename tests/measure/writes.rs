@@ -7,9 +7,9 @@ use std::time::{Duration, Instant};
 
 use plimsoll_tests::cli;
 use plimsoll_tests::cluster::until_every;
+use plimsoll_tests::machine::free_address;
 use plimsoll_tests::node::{Node, Start, binary, old_binary};
 
-use crate::ledger::free_ports;
 use crate::load::{self, Found};
 use crate::table::{Table, digits};
 use crate::{median, process, rotating_rounds};
@@ -111,8 +111,7 @@ fn bench(program: &Path, operation: &str, options: &str) -> Result<Load, String>
 /// Returns the rate at which a new node fetches all writes, from its start until it is ready.
 fn join(program: &Path) -> Result<f64, String> {
     let folder = tempfile::tempdir().map_err(|error| error.to_string())?;
-    // On 127.0.0.1, a connection of the load could take the second port before its node starts.
-    let peers = Vec::from_iter(free_ports(2).into_iter().map(|port| format!("127.0.0.2:{port}")));
+    let peers = [free_address(), free_address()];
     let start = |name: &str, arguments: &[&str]| {
         let start = Start::of_program(program, &folder.path().join(name));
         start.arguments(&["--only", "projections", "--region", name]).arguments(arguments).start()
