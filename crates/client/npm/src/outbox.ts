@@ -153,7 +153,8 @@ export class Outbox {
     const paused = waiting.filter(({ retryAt }) => retryAt > now);
     if (paused.length === 0) return;
     const nextAt = paused.reduce((soonest, { retryAt }) => Math.min(soonest, retryAt), Number.POSITIVE_INFINITY);
-    this.#timer = setTimeout(() => this.#sendWhatIsDue(), nextAt - now);
+    // A timer for less than a millisecond may fire before the clock has moved.
+    this.#timer = setTimeout(() => this.#sendWhatIsDue(), Math.ceil(nextAt - now));
   }
 
   /** The first edit of each artifact. One that a proxy blocks lets the next pass, if their times keep them in order. */

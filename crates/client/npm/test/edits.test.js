@@ -479,3 +479,18 @@ test("200 edits in a list of 5,000 rows take less than a second of processor tim
   assert.equal(list.data().filter(({ status, optimistic }) => status === "approved" && !optimistic).length, 200);
   assert.ok(user + system < 1_000_000);
 });
+
+// Timers drop the fraction of a delay. One that fired early was set again for less than a millisecond, and so for no time at all.
+test("an edit waits out its pause with one timer", async (t) => {
+  const { world, live } = await openPage(t);
+  const timers = t.mock.method(globalThis, "setTimeout");
+  world.setOnline(false);
+  const posting = live.post({ artifact_id: "a", status: "approved" });
+  await world.pass(5_000);
+  const delays = timers.mock.calls.map(({ arguments: [, ms] }) => ms);
+  timers.mock.restore();
+  const fractions = delays.filter((ms) => ms > 0 && ms < 1);
+  assert.deepEqual(fractions, []);
+  world.setOnline(true);
+  await world.settle(posting);
+});
