@@ -278,7 +278,7 @@ fn key_of(StoredFact { tenant, fact }: &StoredFact) -> FactKey {
 
 /// A tombstone may have replaced another one.
 fn may_have_changed(StoredFact { fact, .. }: &StoredFact) -> bool {
-    fact.first != fact.last || fact.id_scope == IdScope::Artifact || matches!(fact.body, Body::Tombstone(_))
+    fact.has_several_stamps() || fact.id_scope == IdScope::Artifact || matches!(fact.body, Body::Tombstone(_))
 }
 
 #[cfg(test)]

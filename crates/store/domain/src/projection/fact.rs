@@ -136,6 +136,11 @@ impl Fact {
         Place::new(occurred_at, self.first)
     }
 
+    /// Whether it was stamped again by a join or an amendment. Only such a fact can have repeats, or a content that has lost.
+    pub fn has_several_stamps(&self) -> bool {
+        self.first != self.last
+    }
+
     pub fn author(&self) -> Option<&Author> {
         self.provenance.as_ref().map(|provenance| &provenance.author)
     }

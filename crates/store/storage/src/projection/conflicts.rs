@@ -43,7 +43,7 @@ impl Projections {
 
     /// The content that has lost to a transition of the same artifact. One with a single stamp was never joined.
     pub(super) fn losing_content_of(&self, tenant: &TenantId, fact: &Fact) -> Result<Option<Fact>, ReadError> {
-        let Some(transition) = fact.transition().filter(|_| fact.first != fact.last) else { return Ok(None) };
+        let Some(transition) = fact.transition().filter(|_| fact.has_several_stamps()) else { return Ok(None) };
         let key = layout::reuse(tenant, &transition.artifact, &transition.id);
         layout::read_meta(&*self.engine, &key, |row| Ok(Some(v1::decode_fact(row)?.fact)))
     }

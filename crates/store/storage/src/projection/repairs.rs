@@ -38,8 +38,8 @@ impl RepairJob {
     /// Whether the repair may change or report a selected write. The erasure of a text selects the whole log, and concerns little of it.
     fn may_concern(&self, fact: &Fact, repeats: &Repeats) -> bool {
         let Repair::Erase(erasure) = &self.order.repair else { return true };
-        // Only a fact with two stamps can have a losing content, which has texts of its own.
-        fact.first != fact.last
+        // A content that has lost has texts of its own.
+        fact.has_several_stamps()
             || self.order.repair.effect_on(fact, self.order.started_at) != Effect::None
             || !erasure.places_left_in(fact, repeats).is_empty()
     }

@@ -116,7 +116,7 @@ impl Projections {
 
     /// The repeats that have changed a transition. Of those before the upgrade of the store, this node knows only the ones that it received.
     pub(super) fn repeats_of(&self, tenant: &TenantId, fact: &Fact) -> Result<Repeats, ReadError> {
-        let Some(transition) = fact.transition().filter(|_| fact.first != fact.last) else {
+        let Some(transition) = fact.transition().filter(|_| fact.has_several_stamps()) else {
             return Ok(fact.noted_repeats());
         };
         let key = layout::repeats(tenant, &transition.artifact, &transition.id);

@@ -486,7 +486,7 @@ impl Staging {
 
     /// Removes the rows of a transition that is purged. One with a single stamp was never joined, and has none.
     pub(super) fn remove_local_rows(&mut self, tenant: &TenantId, fact: &Fact) {
-        if let Some(transition) = fact.transition().filter(|_| fact.first != fact.last) {
+        if let Some(transition) = fact.transition().filter(|_| fact.has_several_stamps()) {
             self.remove(Table::Meta, layout::reuse(tenant, &transition.artifact, &transition.id));
             self.remove(Table::Meta, layout::repeats(tenant, &transition.artifact, &transition.id));
         }

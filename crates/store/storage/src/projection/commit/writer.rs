@@ -1295,7 +1295,7 @@ pub(crate) fn token_of(projection: &Projection, artifact: &ArtifactId) -> Token 
 
 /// Whether a fact is a join or a tombstone.
 fn may_replace_others(fact: &Fact) -> bool {
-    fact.first != fact.last || matches!(fact.body, Body::Tombstone(_))
+    fact.has_several_stamps() || matches!(fact.body, Body::Tombstone(_))
 }
 
 /// How many refs the transition brings that the artifact does not have.
