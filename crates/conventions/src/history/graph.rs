@@ -51,6 +51,8 @@ struct Place {
     merged_by: Slot,
     /// Its greatest ancestor that the trunk has, plus one.
     trunk_end: u32,
+    /// The number of commits before it on its first-parent line.
+    depth: u32,
 }
 
 impl Vertex {
@@ -90,7 +92,7 @@ impl Graph {
     }
 
     fn leave(&mut self, slot: Slot, merged_by: Slot, found_from: u32) {
-        let vertex = small(self.len());
+        let (vertex, parents_start) = (small(self.len()), self.parents.len());
         let mut trunk_end = if self.trunk_head == NONE { vertex + 1 } else { 0 };
         // Only the lines of a shallow history can disagree so that a parent is not left yet.
         for parent in self.commits.parents(slot).map(|parent| self.vertices[parent as usize]) {
@@ -100,8 +102,10 @@ impl Graph {
             }
         }
         self.vertices[slot as usize] = vertex;
-        self.places.push(Place { slot, parents_end: small(self.parents.len()), found_from, merged_by, trunk_end });
-        let first_parent = self.parents(Vertex(vertex)).first();
+        let first_parent = self.parents.get(parents_start).copied();
+        let depth = first_parent.map_or(0, |parent| self.places[parent.index()].depth + 1);
+        let parents_end = small(self.parents.len());
+        self.places.push(Place { slot, parents_end, found_from, merged_by, trunk_end, depth });
         self.has_trunk_root.push(first_parent.map_or(vertex == 0, |parent| self.has_trunk_root[parent.index()]));
         let oldest = self.parents(Vertex(vertex)).iter().min().copied();
         match self.oldest_parents.get_mut(vertex as usize / BLOCK) {
@@ -200,6 +204,13 @@ impl Graph {
     /// The first-parent line from a commit on, newest first.
     pub(super) fn line(&self, head: Vertex) -> impl Iterator<Item = Vertex> {
         successors(Some(head), |vertex| self.parents(*vertex).first().copied())
+    }
+
+    /// How many first parents lead from `new` to `old`. It walks only as far as the trunk, which has no fork.
+    pub(super) fn distance(&self, old: Vertex, new: Vertex) -> Option<u32> {
+        let reached = self.line(new).take_while(|one| *one >= old).find(|one| *one == old || self.is_on_trunk(*one))?;
+        (reached == old || self.is_on_trunk(old))
+            .then(|| self.places[new.index()].depth - self.places[old.index()].depth)
     }
 
     /// The merge that has brought a commit in: into the default branch, if that branch has the commit.

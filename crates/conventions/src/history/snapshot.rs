@@ -176,11 +176,7 @@ impl History {
 
     /// How many first parents lead from `new` to `old`; `None` if they are not on one line.
     pub fn distance(&self, old: Vertex, new: Vertex) -> Option<u64> {
-        if !self.graph.is_ancestor(old, new) {
-            return None;
-        }
-        let steps = self.graph.line(new).take_while(|vertex| *vertex >= old).position(|vertex| vertex == old)?;
-        Some(steps as u64)
+        self.graph.distance(old, new).map(u64::from)
     }
 
     /// The commit that has merged a pull request, according to the messages.

@@ -310,6 +310,8 @@ proptest! {
         for (new, &vertex) in vertices.iter().enumerate() {
             for (old, &other) in vertices.iter().enumerate() {
                 prop_assert_eq!(graph.is_ancestor(other, vertex), model.is_ancestor(old, new));
+                let walked = graph.line(vertex).zip(0..).find_map(|(one, steps)| (one == other).then_some(steps));
+                prop_assert_eq!(graph.distance(other, vertex), walked);
             }
             let expected = BTreeSet::from_iter(members(model.brought_in(new)).map(|commit| vertices[commit]));
             prop_assert_eq!(graph.brought_in(vertex), Vec::from_iter(expected));
