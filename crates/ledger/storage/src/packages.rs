@@ -57,12 +57,9 @@ impl Ledger {
 
     /// The newest package that a manifest names; one that was deleted, where there is no other.
     pub fn package_by_manifest(&self, tenant: &TenantId, digest: &Digest) -> Result<Option<PackageId>, LedgerError> {
-        let present = self.last_listed(tenant, Facet::manifest(digest), None)?;
-        let found = match present {
-            None => self.last_listed(tenant, Facet::deleted_manifest(digest), None)?,
-            present => present,
-        };
-        Ok(found.map(|(_, package)| package))
+        let facets = [Facet::manifest(digest), Facet::deleted_manifest(digest)];
+        let found = facets.into_iter().find_map(|facet| self.listed(tenant, facet, None).next());
+        Ok(found.transpose()?.map(|(_, package)| package))
     }
 
     /// Packages for which something is to be done until a time, the first first: they expire, or their files go. `after` is when the last
@@ -224,9 +221,9 @@ impl Ledger {
     ) -> Result<PackagePage, LedgerError> {
         let (first, others) = facets.split_first().expect("packages are listed by a facet");
         let mut page = PackagePage { packages: Vec::new(), next: None };
-        let mut before = before;
+        let mut listed = self.listed(tenant, *first, before);
         let mut looks = 0;
-        'listed: while let Some((found, id)) = self.last_listed(tenant, *first, before)? {
+        'listed: while let Some((found, id)) = listed.next().transpose()? {
             if page.packages.len() == limit || looks >= LOOKS_MAX {
                 page.next = Some(found.next());
                 break;
@@ -234,37 +231,32 @@ impl Ledger {
             looks += 1;
             for facet in others {
                 looks += 1;
-                match self.last_listed(tenant, *facet, Some(found.next()))? {
+                match self.listed(tenant, *facet, Some(found.next())).next().transpose()? {
                     None => break 'listed,
                     Some((other, _)) if other < found => {
                         // None between the two has both.
-                        before = Some(other.next());
+                        listed = self.listed(tenant, *first, Some(other.next()));
                         continue 'listed;
                     }
                     Some(_) => {}
                 }
             }
             page.packages.extend(self.package(tenant, id)?);
-            before = Some(found);
         }
         Ok(page)
     }
 
-    /// The newest package of a facet that was created before an event.
-    fn last_listed(
+    /// The packages of a facet that were created before an event, newest first.
+    fn listed(
         &self,
         tenant: &TenantId,
         facet: Facet,
         before: Option<Sequence>,
-    ) -> Result<Option<(Sequence, PackageId)>, LedgerError> {
+    ) -> impl Iterator<Item = Result<(Sequence, PackageId), LedgerError>> {
         let before = before.map(|before| layout::row(tenant, &Key::Listed(facet, before)));
         let range = KeyRange::prefix_before(&layout::listed(tenant, facet), before);
-        let last = self.engine().scan(Table::LedgerState, range, Direction::Backward).next().transpose()?;
-        let Some((_, value)) = last else { return Ok(None) };
-        match decode_row(&value)? {
-            Row::Listed(_, created_by, package) => Ok(Some((created_by, package))),
-            _ => Ok(None),
-        }
+        let pick = |row| if let Row::Listed(_, created_by, id) = row { Some((created_by, id)) } else { None };
+        self.scan_rows(tenant, (range, Direction::Backward), pick)
     }
 }
 
