@@ -7,6 +7,7 @@ use std::sync::{Arc, OnceLock};
 use plimsoll_cluster::net::Connector;
 use plimsoll_ledger_cluster::blobs::Bucket;
 use plimsoll_ledger_server::directives::comparison_cache::ComparisonCache;
+use plimsoll_ledger_server::environments::kept_list::KeptLists;
 use plimsoll_ledger_server::environments::state::AllEnvironments;
 use plimsoll_ledger_server::forges::state::Forges;
 use plimsoll_ledger_server::packages::state::{PackageSettings, Packages};
@@ -81,6 +82,7 @@ impl Products {
             configured: options.environments,
             repositories: repositories.clone(),
             reports: Arc::clone(&reports),
+            lists: KeptLists::default(),
         };
         let environments = environments.start(app, supervisor, dialer.as_ref());
 

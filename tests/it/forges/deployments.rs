@@ -4,6 +4,8 @@ use std::time::UNIX_EPOCH;
 
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_tests::cli::run;
+use plimsoll_tests::cluster::until;
+use plimsoll_tests::trunk::send;
 use serde_json::{Value, json};
 
 use super::github::deployment;
@@ -179,6 +181,23 @@ fn without_polling_a_plan_that_is_delivered_at_once_is_a_doubt_and_a_commit_that
         head
     });
     team.until_running(&format!("acme/hooked@{}", heads[1]), &["production running"]);
+}
+
+#[test]
+fn an_environment_of_the_forge_is_hidden_as_soon_as_the_commit_of_a_job_is_fetched() {
+    let mut team = Team::at("github", &["ci.yml"]);
+    team.serve(1, &team.tables("hooked", 0));
+    team.deliver("hooked", &deployment(1, &team.commits[2], "success", &json!({})));
+    let unpushed = team.trunk.git(&["commit-tree", "HEAD^{tree}", "-p", "HEAD", "-m", "Fix the bucket"]);
+    let reported = send(team.trunk.node(), "PUT", "/environments/production", &json!({"commit": unpushed}));
+    assert!(reported.status < 300, "{}", reported.text);
+    let count = || team.get("/rollout/environments")["total"].clone();
+    until("both environments are listed", || count() == 2);
+
+    team.trunk.git(&["reset", "--hard", &unpushed]);
+    send(team.trunk.node(), "POST", "/validation/queues/hooked/ingest", &json!({}));
+    until("one environment is left", || count() == 1);
+    assert_eq!(team.get("/rollout/environments")["items"][0]["name"], "production");
 }
 
 #[test]

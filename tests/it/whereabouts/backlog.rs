@@ -32,6 +32,7 @@ fn a_report_without_a_quorum_shows_at_once_survives_a_kill_and_reaches_the_ledge
     let [a, b, c] = [2, 3, 4].map(|number| change(&team, "file", &format!("Change (#{number})")));
     until_step(&team, "#4", "merged merged main");
     team.succeeds(&["deployed", &a, "--to", "eu"]);
+    until_step(&team, "#2", "running running eu");
     lose_quorum(&mut team);
 
     for _ in 0..2 {

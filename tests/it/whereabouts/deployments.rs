@@ -26,15 +26,18 @@ fn the_newest_deployment_runs_and_a_late_one_goes_into_the_history() {
     let deploy = |commit: &str, at: &str| team.succeeds(&["deployed", commit, "--to", "eu", "--at", at]).json();
     let first = deploy(&b, "2020-01-01T10:00:00Z");
     assert_eq!(deploy(&b, "2020-01-01T14:00:00+0200"), first);
+    let since = |change: &str| team.find(change)["steps"][1]["at"].as_str().unwrap()[..13].to_owned();
+    assert_eq!(["#2", "#3"].map(since), ["2020-01-01T10"; 2]);
     let late = deploy(&a, "2020-01-01T11:00:00Z");
     assert_eq!((&late["current"], &late["version"], &late["commit"]), (&json!(false), &first["version"], &json!(b)));
-    let since = |change: &str| team.find(change)["steps"][1]["at"].as_str().unwrap()[..13].to_owned();
     assert_eq!(["#2", "#3"].map(since), ["2020-01-01T10", "2020-01-01T12"]);
+    deploy(&a, "2020-01-01T09:00:00Z");
+    assert_eq!(["#2", "#3"].map(since), ["2020-01-01T09", "2020-01-01T12"], "only the history has changed");
 
     team.succeeds(&["deployed", &a, "--to", "eu"]);
     assert_eq!(deploy(&b, "2020-01-01T10:00:00Z")["current"], false, "a sender repeats an old report");
     team.succeeds(&["deployed", &b, "--to", "eu", "--or-later"]);
-    assert_eq!(history(&team, "eu"), [&*b, &a, &b, &a, &b]);
+    assert_eq!(history(&team, "eu"), [&*b, &a, &b, &a, &b, &a]);
 
     team.succeeds(&["environments", "delete", "eu"]);
     assert_eq!(deploy(&a, "2021-01-01T00:00:00Z")["current"], false);

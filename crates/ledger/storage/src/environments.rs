@@ -7,9 +7,15 @@ use plimsoll_ledger_domain::environments::{Deployment, Environment, EnvironmentN
 use plimsoll_ledger_domain::{Key, Row, Sequence, rows};
 use plimsoll_storage::engine::{Direction, KeyRange};
 
-use super::{Ledger, LedgerError, layout};
+use super::{AsOf, Ledger, LedgerError, layout};
 
 impl Ledger {
+    /// Changes whenever an environment of the tenant or its history does, and is `None` meanwhile.
+    pub fn environments_as_of(&self, tenant: &TenantId) -> Option<[AsOf; 2]> {
+        // Every change of a history also writes the environment or its timeline.
+        Some([self.changes.as_of(&layout::environments(tenant))?, self.changes.as_of(&layout::timelines(tenant))?])
+    }
+
     /// An environment, unless it was deleted.
     pub fn environment(&self, tenant: &TenantId, name: &EnvironmentName) -> Result<Option<Environment>, LedgerError> {
         rows::environment(&self.tenant(tenant), name)

@@ -162,6 +162,11 @@ pub(super) fn merged_by(tenant: &TenantId, digits: &str) -> Vec<u8> {
     key(tenant, &[&[MERGED_BY], digits.as_bytes()])
 }
 
+/// The prefix of the descriptions of a tenant's merges.
+pub(super) fn merge_descriptions(tenant: &TenantId) -> Vec<u8> {
+    key(tenant, &[&[MERGE_DESCRIPTION]])
+}
+
 /// The prefix of the merged pull requests from a branch whose addresses have this start.
 pub(super) fn merged_from(tenant: &TenantId, branch: &str, start: &str) -> Vec<u8> {
     key(tenant, &[&[MERGED_FROM], branch.as_bytes(), &[0], start.as_bytes()])
@@ -170,6 +175,11 @@ pub(super) fn merged_from(tenant: &TenantId, branch: &str, start: &str) -> Vec<u
 /// The prefix of a tenant's environments, ordered by name.
 pub(super) fn environments(tenant: &TenantId) -> Vec<u8> {
     key(tenant, &[&[ENVIRONMENT]])
+}
+
+/// The prefix of the timelines of a tenant's environments.
+pub(super) fn timelines(tenant: &TenantId) -> Vec<u8> {
+    key(tenant, &[&[TIMELINE]])
 }
 
 /// The prefix of an environment's deployments that were reported with a time, in their order.
@@ -307,6 +317,11 @@ pub(super) fn results(tenant: &TenantId, queue: &QueueName) -> Vec<u8> {
 /// The prefix of the commits of a branch whose ids begin with these digits.
 pub(super) fn locations(tenant: &TenantId, queue: &QueueName, digits: &str) -> Vec<u8> {
     key(tenant, &[&[LOCATION], queue.as_str().as_bytes(), &[0], digits.as_bytes()])
+}
+
+/// The start of a key of the state that all rows of its tenant and its kind have.
+pub(super) fn kind_of(key: &[u8]) -> &[u8] {
+    key.iter().position(|byte| *byte == 0).and_then(|end_of_tenant| key.get(..end_of_tenant + 2)).unwrap_or(key)
 }
 
 /// The tenant that a key of the state belongs to.

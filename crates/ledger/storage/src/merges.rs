@@ -8,12 +8,18 @@ use plimsoll_ledger_domain::validation::CommitId;
 use plimsoll_ledger_domain::{Row, rows};
 use plimsoll_storage::engine::{Direction, KeyRange};
 
-use super::{Ledger, LedgerError, layout};
+use super::{AsOf, Ledger, LedgerError, layout};
 
 /// A team has one forge or two. This bounds the cost of mistyped hosts.
 const FORGES_MAX: usize = 64;
 
 impl Ledger {
+    /// Changes whenever a merge of the tenant is reported or described, and is `None` meanwhile.
+    pub fn merges_as_of(&self, tenant: &TenantId) -> Option<[AsOf; 2]> {
+        let [merges, descriptions] = [layout::merges(tenant, ""), layout::merge_descriptions(tenant)];
+        Some([self.changes.as_of(&merges)?, self.changes.as_of(&descriptions)?])
+    }
+
     /// The commit that was reported to have merged a pull request.
     pub fn merge_commit(&self, tenant: &TenantId, url: &PullRequestUrl) -> Result<Option<MergeCommit>, LedgerError> {
         rows::merge(&self.tenant(tenant), url)

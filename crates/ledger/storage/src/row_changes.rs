@@ -1,8 +1,10 @@
-//! Tells readers whether a row may have changed since they read it, without a look at the engine.
+//! Tells readers whether a row, or any row of a kind, may have changed since they read it, without a look at the engine.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use plimsoll_storage::engine::{Batch, KeyRange, Table};
+
+use super::layout;
 
 /// The number of counters that all rows share.
 const COUNTS: usize = 4_096;
@@ -30,7 +32,7 @@ impl RowChanges {
         usize::try_from(self.hasher.hash_one(key) % COUNTS as u64).expect("less than the number of counts")
     }
 
-    /// To be asked before the row is read. `None` while it changes.
+    /// To be asked before the row is read. `None` while it changes. The [prefix of a kind](layout::kind_of) stands for all its rows.
     pub(super) fn as_of(&self, key: &[u8]) -> Option<AsOf> {
         let count = self.counts[self.place(key)].load(Ordering::SeqCst);
         count.is_multiple_of(2).then_some(AsOf(count))
@@ -43,7 +45,8 @@ impl RowChanges {
         commit: impl FnOnce(Batch) -> Result<(), Error>,
     ) -> Result<(), Error> {
         let rows = batch.range(Table::LedgerState, KeyRange::prefix(&[]));
-        let mut places: Vec<usize> = rows.map(|(key, _)| self.place(key)).collect();
+        let mut places: Vec<usize> =
+            rows.flat_map(|(key, _)| [key, layout::kind_of(key)]).map(|key| self.place(key)).collect();
         places.sort_unstable();
         places.dedup();
         let count = || places.iter().for_each(|place| _ = self.counts[*place].fetch_add(1, Ordering::SeqCst));
@@ -76,6 +79,16 @@ mod tests {
         assert_eq!(committed, Ok(()));
         assert!(changes.as_of(b"a").is_some_and(|after| after != before));
         assert_eq!(changes.as_of(b"b"), Some(other));
+    }
+
+    #[test]
+    fn a_kind_changes_with_any_of_its_rows_in_the_same_tenant() {
+        let changes = RowChanges::default();
+        let kinds = || [b"acme\0a", b"acme\0b", b"else\0a"].map(|kind| changes.as_of(kind).unwrap());
+        let before = kinds();
+        changes.around(batch(&[b"acme\0a-row"]), |_| Ok::<_, ()>(())).unwrap();
+        assert_ne!(kinds()[0], before[0]);
+        assert_eq!(kinds()[1..], before[1..]);
     }
 
     #[test]

@@ -179,9 +179,9 @@ async fn listed(context: &Context, comparer: &Comparer, names: &[EnvironmentName
     let mut listed = Vec::new();
     for name in names {
         let (mut deployments, mut objections) = (Vec::new(), None);
-        for environment in all.iter().filter(|environment| prefix.matches_in_any_case(name, &environment.name)) {
-            deployments.extend(sides.deployed_commits(environment).collect::<Result<Vec<_>, _>>()?);
-            objections = objections.or(environments.objections(&environment.name)?);
+        for one in all.iter().filter(|one| prefix.matches_in_any_case(name, &one.environment.name)) {
+            deployments.extend(sides.deployed_commits(one)?);
+            objections = objections.or(environments.objections(&one.environment.name)?);
         }
         deployments.sort_by_key(|deployment| Reverse(deployment.at));
         listed.push(Listed { name: name.clone(), deployments, objections });

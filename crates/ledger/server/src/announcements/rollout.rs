@@ -12,6 +12,7 @@ use plimsoll_ledger_domain::whereabouts::CommitRef;
 use plimsoll_ledger_storage::LedgerError;
 use tokio::time::{Instant, sleep};
 
+use crate::environments::kept_list::ListedEnvironment;
 use crate::environments::order::repository_of;
 use crate::environments::state::AllEnvironments;
 use crate::environments::view::Environments;
@@ -68,9 +69,8 @@ impl Context {
         let mut from = baseline.and_then(|subject| comparer.commit_of(repositories, &subject));
         if from.is_none() {
             let sides = Sides { comparer: &comparer, environments: &self.environments()? };
-            let earlier =
-                sides.deployed_commits(environment).find(|one| !one.as_ref().is_ok_and(|one| one.sequence >= sequence));
-            from = earlier.transpose()?.map(|earlier| earlier.commit);
+            let listed = ListedEnvironment::new(environment.clone());
+            from = sides.deployed_commits(&listed)?.find(|one| one.sequence < sequence).map(|earlier| earlier.commit);
         }
         Ok(Some(Rollout { environment: name, is_first: environment.created_by == sequence, comparer, from, to }))
     }

@@ -11,6 +11,7 @@ use plimsoll_server::tasks::health::Product;
 use plimsoll_server::tasks::supervisor::Supervisor;
 use plimsoll_wire::http::v1::SourceKind;
 
+use super::kept_list::KeptLists;
 use super::settings::ConfiguredEnvironments;
 use super::version_url::VersionPoller;
 use super::view::Environments;
@@ -25,6 +26,7 @@ pub struct AllEnvironments {
     pub configured: ConfiguredEnvironments,
     pub repositories: Repositories,
     pub reports: Arc<Reports>,
+    pub lists: KeptLists,
 }
 
 impl AllEnvironments {
@@ -62,6 +64,7 @@ impl AllEnvironments {
         ledger: &'a Consensus,
         tenant: &'a TenantId,
     ) -> Result<Environments<'a>, LedgerError> {
-        Environments::new(ledger, tenant, &self.configured, &self.repositories, &self.reports.backlog.of(tenant))
+        let backlog = self.reports.backlog.of(tenant);
+        Environments::new(ledger, tenant, &self.configured, &self.repositories, &self.lists, &backlog)
     }
 }

@@ -18,6 +18,7 @@ use plimsoll_ledger_storage::{Ledger, LedgerError, merge_histories};
 use plimsoll_ledger_wire::http::v1;
 use tokio::task::yield_now;
 
+use super::kept_list::{KeptList, KeptLists, ListedEnvironment, Rivals};
 use super::order::{self, repository_of, short_name};
 use super::settings::ConfiguredEnvironments;
 use crate::repositories::all::Repositories;
@@ -30,6 +31,7 @@ pub(crate) struct Environments<'a> {
     tenant: &'a TenantId,
     configured: &'a ConfiguredEnvironments,
     pub(crate) repositories: &'a Repositories,
+    lists: &'a KeptLists,
     /// The rows that the backlog changes; `None` removes one.
     pending_rows: BTreeMap<Key, Option<Row>>,
     /// The events that the backlog would have now, by the numbers that they would get.
@@ -44,6 +46,7 @@ impl<'a> Environments<'a> {
         tenant: &'a TenantId,
         configured: &'a ConfiguredEnvironments,
         repositories: &'a Repositories,
+        lists: &'a KeptLists,
         backlog: &[Command],
     ) -> Result<Self, LedgerError> {
         let state = consensus.ledger().tenant(tenant);
@@ -73,6 +76,7 @@ impl<'a> Environments<'a> {
             tenant,
             configured,
             repositories,
+            lists,
             pending_rows,
             pending_events,
             pending_answers,
@@ -106,30 +110,35 @@ impl<'a> Environments<'a> {
     /// Up to `limit` environments after a name, by name, without the hidden ones.
     pub(super) async fn by_name(
         &self,
-        mut after: Option<EnvironmentName>,
+        after: Option<EnvironmentName>,
         limit: usize,
     ) -> Result<Vec<Environment>, LedgerError> {
-        let mut shown = Vec::new();
-        loop {
-            let page = self.page(after.as_ref())?;
-            after = page.get(PAGE - 1).map(|last| last.name.clone());
-            for environment in page {
-                if shown.len() < limit && !self.is_hidden(&environment)? {
-                    shown.push(environment);
-                }
-            }
-            if after.is_none() || shown.len() == limit {
-                return Ok(shown);
-            }
-            yield_now().await;
-        }
+        self.select(after, limit, |environment| Ok(!self.is_hidden(environment)?)).await
     }
 
     /// All but the hidden ones, in the order in which they get a change.
-    pub(crate) async fn in_order(&self) -> Result<Vec<Environment>, LedgerError> {
-        let mut all = self.by_name(None, usize::MAX).await?;
+    pub(crate) async fn in_order(&self) -> Result<Arc<[ListedEnvironment]>, LedgerError> {
+        // A list with reports from the backlog is not kept, because the ledger cannot tell when those change.
+        let as_of = self.ledger.environments_as_of(self.tenant).filter(|_| self.pending_rows.is_empty());
+        if let Some(list) = as_of.and_then(|as_of| self.lists.get(self.tenant, as_of))
+            && list.rivals.iter().all(|pair| pair.is_hidden == self.hides(&pair.other, &pair.of_forge))
+        {
+            return Ok(Arc::clone(&list.shown));
+        }
+        let mut rivals = Vec::new();
+        let is_shown = |environment: &Environment| {
+            let Some(other) = self.rival_of(environment)? else { return Ok(true) };
+            let is_hidden = self.hides(&other, environment);
+            rivals.push(Rivals { of_forge: environment.clone(), other, is_hidden });
+            Ok(!is_hidden)
+        };
+        let mut all = self.select(None, usize::MAX, is_shown).await?;
         order::sort(&mut all, self.configured, self.tenant);
-        Ok(all)
+        let shown = all.into_iter().map(ListedEnvironment::new).collect();
+        if let Some(as_of) = as_of {
+            self.lists.keep(self.tenant, KeptList { as_of, shown: Arc::clone(&shown), rivals });
+        }
+        Ok(shown)
     }
 
     /// The names that `after` leads to from an environment, nearest first.
@@ -218,6 +227,28 @@ impl<'a> Environments<'a> {
         }
     }
 
+    async fn select(
+        &self,
+        mut after: Option<EnvironmentName>,
+        limit: usize,
+        mut is_shown: impl FnMut(&Environment) -> Result<bool, LedgerError>,
+    ) -> Result<Vec<Environment>, LedgerError> {
+        let mut shown = Vec::new();
+        loop {
+            let page = self.page(after.as_ref())?;
+            after = page.get(PAGE - 1).map(|last| last.name.clone());
+            for environment in page {
+                if shown.len() < limit && is_shown(&environment)? {
+                    shown.push(environment);
+                }
+            }
+            if after.is_none() || shown.len() == limit {
+                return Ok(shown);
+            }
+            yield_now().await;
+        }
+    }
+
     fn page(&self, after: Option<&EnvironmentName>) -> Result<Vec<Environment>, LedgerError> {
         let pending = self.pending_rows.values().filter_map(|row| match row {
             Some(Row::Environment(pending)) if Some(&pending.name) > after => Some(pending.clone()),
@@ -230,15 +261,23 @@ impl<'a> Environments<'a> {
 
     /// A forge can record a wrong commit. So its `acme/web/production` is hidden while a job or a URL reports `acme/web` in `production`.
     pub(crate) fn is_hidden(&self, environment: &Environment) -> Result<bool, LedgerError> {
+        Ok(self.rival_of(environment)?.is_some_and(|other| self.hides(&other, environment)))
+    }
+
+    /// The environment `production`, for a forge's `acme/web/production`.
+    fn rival_of(&self, environment: &Environment) -> Result<Option<Environment>, LedgerError> {
         let name = environment.current.source().is_forge().then(|| short_name(environment)).flatten();
-        let Some(other) = name.map(|name| self.get(&name)).transpose()?.flatten() else { return Ok(false) };
+        name.map_or(Ok(None), |name| self.get(&name))
+    }
+
+    fn hides(&self, other: &Environment, of_forge: &Environment) -> bool {
         let followed = |one: &Environment| self.repositories.named(self.tenant, &repository_of(one)?);
-        Ok(match (followed(environment), followed(&other)) {
+        match (followed(of_forge), followed(other)) {
             (Some(own), Some(of_other)) => Arc::ptr_eq(own, of_other),
             (Some(own), None) => CommitRef::at_end_of(other.current.subject.as_str()).is_some_and(|commit| {
                 commit.may_be_in(own.name.as_ref()) && own.history().find(commit.digits()).is_some()
             }),
-            (None, _) => repository_of(environment) == repository_of(&other),
-        })
+            (None, _) => repository_of(of_forge) == repository_of(other),
+        }
     }
 }

@@ -1,13 +1,12 @@
-//! How many changes lie between two commits. Every open page of the console asks that again and again, and an environment that nobody
-//! updates can be thousands of changes behind. So the counts are kept until the history or the tenant's ledger changes.
+//! The number of changes between two commits. Counting is slow for an environment that is thousands of changes behind, and open pages of
+//! the console reload often. So the counts are kept until the history changes or a merge is reported.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 use plimsoll_conventions::history::{Direction, History, TooFarApart, Vertex};
-use plimsoll_ledger_domain::StreamHead;
-use plimsoll_ledger_storage::{Ledger, LedgerError};
+use plimsoll_ledger_storage::{AsOf, Ledger, LedgerError};
 
 use super::comparison::Comparer;
 
@@ -25,7 +24,7 @@ struct Counted {
     /// A vertex has a meaning only in its own history.
     history: Weak<History>,
     /// The report of a merge can turn several commits into one change.
-    ledger_head: StreamHead,
+    merges_as_of: [AsOf; 2],
     gaps: BTreeMap<[Vertex; 2], Result<Gap, TooFarApart>>,
 }
 
@@ -43,9 +42,9 @@ impl CountedGaps {
         sides @ [from, to]: [Vertex; 2],
     ) -> Result<Result<Gap, TooFarApart>, LedgerError> {
         let (history, tenant) = (&comparer.history, &comparer.repository.settings.tenant);
-        // This is read first, so that a count is never older than the head under which it is kept.
-        let ledger_head = ledger.stream_head(tenant)?;
-        let is_current = |counted: &Counted| counted.is_of(history) && counted.ledger_head == ledger_head;
+        // This is read first, so that a count is never older than the version under which it is kept.
+        let as_of = ledger.merges_as_of(tenant);
+        let is_current = |counted: &Counted| counted.is_of(history) && Some(counted.merges_as_of) == as_of;
         let known = self
             .0
             .lock()
@@ -59,13 +58,12 @@ impl CountedGaps {
             let arrives = differences.iter().filter(|one| one.direction == Direction::Arrives).count();
             Gap { arrives: arrives as u64, leaves: (differences.len() - arrives) as u64 }
         });
-        let is_outdated = ledger.stream_head(tenant)? != ledger_head;
         let mut all = self.0.lock();
         if let Some(current) = all.iter_mut().find(|counted| is_current(counted)) {
             current.gaps.insert(sides, gap);
-        } else if !is_outdated {
+        } else if let Some(merges_as_of) = as_of.filter(|_| ledger.merges_as_of(tenant) == as_of) {
             all.retain(|counted| counted.history.strong_count() > 0 && !counted.is_of(history));
-            all.push(Counted { history: Arc::downgrade(history), ledger_head, gaps: [(sides, gap)].into() });
+            all.push(Counted { history: Arc::downgrade(history), merges_as_of, gaps: [(sides, gap)].into() });
         }
         Ok(gap)
     }

@@ -20,14 +20,15 @@ use super::explanation::objection;
 use super::located_change::{LocatedChange, add_doubt, miss_if_newer};
 use super::lookup::Lookup;
 use super::verdict::Validation;
+use crate::environments::kept_list::{DEPLOYMENTS_MAX, ListedEnvironment};
 use crate::environments::order::short_name;
 use crate::packages::package_index::Source;
 
 /// The most packages that are shown: of each name, the first package that contains the change.
 const PACKAGES_MAX: usize = 100;
 
-/// How many deployments of an environment are read to find the first deployment with the change. This is most of the time of an answer.
-const DEPLOYMENTS_MAX: usize = 30;
+/// Other tasks run after this many environments, whose histories may have been read.
+const ENVIRONMENTS_AT_ONCE: usize = 8;
 
 /// What is known of the commit of a build.
 #[derive(Clone, Copy)]
@@ -149,13 +150,14 @@ impl<'a, 'b> DeploymentSteps<'a, 'b> {
     }
 
     async fn add_environments(&self, answer: &mut AnswerBuilder) -> Result<(), LedgerError> {
-        for environment in self.lookup.deployed().await? {
-            if let Some(built) = self.of_deployment(&environment.current) {
-                let gate = if built.has_change() { None } else { self.gate_of(environment).await? };
-                self.add_environment(environment, built, gate.as_ref(), answer)?;
-                // Its history may have been read.
-                yield_now().await;
+        for some in self.lookup.deployed().await?.chunks(ENVIRONMENTS_AT_ONCE) {
+            for listed @ ListedEnvironment { environment, source, .. } in some {
+                if let Some(built) = self.of_deployment(&environment.current, source.as_ref()) {
+                    let gate = if built.has_change() { None } else { self.gate_of(environment).await? };
+                    self.add_environment(listed, built, gate.as_ref(), answer)?;
+                }
             }
+            yield_now().await;
         }
         Ok(())
     }
@@ -166,8 +168,8 @@ impl<'a, 'b> DeploymentSteps<'a, 'b> {
         Ok(found.map(|(queue, validation)| ProjectGate { project, queue, validation }))
     }
 
-    fn of_deployment(&self, deployment: &Deployment) -> Option<Built<'a, 'b>> {
-        let built = Source::of(deployment.subject.as_str()).and_then(|source| self.built_from(&source));
+    fn of_deployment(&self, deployment: &Deployment, source: Option<&Source>) -> Option<Built<'a, 'b>> {
+        let built = source.and_then(|source| self.built_from(source));
         let asked = self.package.and_then(|asked| Some(asked.finalized.as_ref()?.manifest_digest));
         let is_asked = deployment.package.as_ref().is_some_and(|running| Some(running.manifest_digest) == asked);
         if is_asked && !built.is_some_and(Built::has_change) { Some(Built::Same) } else { built }
@@ -175,18 +177,18 @@ impl<'a, 'b> DeploymentSteps<'a, 'b> {
 
     fn add_environment(
         &self,
-        environment: &Environment,
+        listed: &ListedEnvironment,
         built: Built<'a, 'b>,
         gate: Option<&ProjectGate<'_>>,
         answer: &mut AnswerBuilder,
     ) -> Result<(), LedgerError> {
-        let Environment { name, current, .. } = environment;
-        let commit = CommitRef::at_end_of(current.subject.as_str());
+        let Environment { name, current, .. } = &listed.environment;
+        let commit = if let Some(Source::Commit(commit)) = &listed.source { Some(commit) } else { None };
         let (tag, behind) = match built {
             Built::Known(located, at, _) => (located.history.release_name(at), commits_behind(located, at)),
             Built::Same | Built::Unknown(_) => (None, None),
         };
-        let runs = tag.or(commit.as_ref().map(CommitRef::short)).unwrap_or(current.subject.as_str());
+        let runs = tag.or(commit.map(CommitRef::short)).unwrap_or(current.subject.as_str());
         let (state, lack) = match (built, behind) {
             _ if built.has_change() => (StepState::Running, None),
             (Built::Known(located, _, status), _) if status.presence == Presence::Reverted => {
@@ -209,7 +211,7 @@ impl<'a, 'b> DeploymentSteps<'a, 'b> {
         if let Some(((need, _), reason)) = lack.as_ref().zip(reason.as_ref()) {
             answer.wait_for(*need, Some(name.as_str()), reason);
         }
-        let since = if reason.is_none() { self.running_since(environment)? } else { None };
+        let since = if reason.is_none() { self.running_since(listed)? } else { None };
         let message = reason.as_deref().or(tag).map_or_else(|| name.to_string(), |detail| format!("{name}: {detail}"));
         let step = answer.add(StepKind::Running, state, since, message);
         step.name = Some(name.to_string());
@@ -220,7 +222,7 @@ impl<'a, 'b> DeploymentSteps<'a, 'b> {
         step.commit = commit.map(|commit| commit.digits().to_owned());
         step.project = gate.map(|gate| gate.project.to_string());
         step.project_state = gate.map(|gate| gate.validation.state.to_string());
-        step.short_name = short_name(environment).map(String::from);
+        step.short_name = short_name(&listed.environment).map(String::from);
         step.package_id = current.package.as_ref().map(|package| package.id.to_string());
         step.manifest_digest = current.package.as_ref().map(|package| package.manifest_digest.to_string());
         match built {
@@ -242,12 +244,12 @@ impl<'a, 'b> DeploymentSteps<'a, 'b> {
     }
 
     /// The time of the first of the latest deployments that all have the change; `None` if there are too many to read.
-    fn running_since(&self, environment: &Environment) -> Result<Option<UnixNanos>, LedgerError> {
-        let Environment { name, created_by, current, .. } = environment;
+    fn running_since(&self, listed: &ListedEnvironment) -> Result<Option<UnixNanos>, LedgerError> {
+        let Environment { created_by, current, .. } = &listed.environment;
         let mut since = current.deployed_at;
-        for (count, earlier) in self.lookup.environments.history(name, Some(current.place())).enumerate() {
-            let earlier = earlier?;
-            if earlier.sequence < *created_by || !self.of_deployment(&earlier).is_some_and(Built::has_change) {
+        for (count, earlier) in listed.earlier(&self.lookup.environments)?.iter().enumerate() {
+            let built = self.of_deployment(earlier, Source::of(earlier.subject.as_str()).as_ref());
+            if earlier.sequence < *created_by || !built.is_some_and(Built::has_change) {
                 break;
             }
             if count == DEPLOYMENTS_MAX {

@@ -10,7 +10,6 @@ use plimsoll_domain::id::{ArtifactId, TenantId};
 use plimsoll_domain::projection::{ProducedRef, RefMark};
 use plimsoll_ledger_cluster::consensus::Consensus;
 use plimsoll_ledger_domain::directives::PullRequestUrl;
-use plimsoll_ledger_domain::environments::Environment;
 use plimsoll_ledger_domain::validation::CommitId;
 use plimsoll_ledger_domain::whereabouts::{CommitRef, PullRequestId, PullRequestName, RepositoryName, is_issue_url};
 use plimsoll_ledger_storage::{Ledger, LedgerError};
@@ -20,6 +19,7 @@ use plimsoll_storage::projection::{Projections, Whole};
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
+use crate::environments::kept_list::ListedEnvironment;
 use crate::environments::view::Environments;
 use crate::packages::package_index::PackageIndex;
 use crate::repositories::followed::{DIFFS_WAIT_MAX, Followed, View, WAIT_MAX};
@@ -43,7 +43,7 @@ pub(crate) struct Lookup<'a> {
     pub(crate) projections: &'a Projections,
     pub(crate) indexes: &'a Indexes,
     pub(crate) environments: Environments<'a>,
-    deployed: OnceCell<Vec<Environment>>,
+    deployed: OnceCell<Arc<[ListedEnvironment]>>,
     /// Until when the request may wait for git.
     deadline: Instant,
     pub(super) diffs_deadline: Instant,
@@ -78,8 +78,8 @@ impl<'a> Lookup<'a> {
     }
 
     /// The environments in their order. They are read once, so all pull requests of an artifact are compared with the same deployments.
-    pub(super) async fn deployed(&self) -> Result<&[Environment], LedgerError> {
-        self.deployed.get_or_try_init(|| self.environments.in_order()).await.map(Vec::as_slice)
+    pub(super) async fn deployed(&self) -> Result<&[ListedEnvironment], LedgerError> {
+        Ok(self.deployed.get_or_try_init(|| self.environments.in_order()).await?)
     }
 
     pub(super) fn followed(&self) -> &'a [Arc<Followed>] {

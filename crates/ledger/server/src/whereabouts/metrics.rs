@@ -9,7 +9,6 @@ use std::time::Duration;
 use plimsoll_domain::id::TenantId;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_ledger_cluster::consensus::Consensus;
-use plimsoll_ledger_domain::environments::Environment;
 use plimsoll_ledger_storage::LedgerError;
 use plimsoll_server::http::app::App;
 use plimsoll_server::metrics::text_format::{escaped, gauge};
@@ -18,6 +17,7 @@ use tokio::time::Instant;
 use super::comparison::Comparer;
 use super::merge_times::Arrivals;
 use super::sides::{Side, Sides};
+use crate::environments::kept_list::ListedEnvironment;
 use crate::ledger::node_ledger::consensus_of;
 use crate::whereabouts::state::WhereState;
 
@@ -57,15 +57,15 @@ async fn measure(
     deadline: Instant,
 ) -> Result<Vec<(String, Measured)>, LedgerError> {
     let environments = state.environments.of(ledger, tenant)?;
-    let mut unmeasured = environments.in_order().await?;
-    unmeasured.truncate(ENVIRONMENTS_MAX);
+    let in_order = environments.in_order().await?;
+    let mut unmeasured = Vec::from_iter(in_order.iter().take(ENVIRONMENTS_MAX));
     let mut measured = Vec::new();
     for repository in state.repositories.of(tenant) {
         let comparer = Comparer { repository: Arc::clone(repository), history: repository.history() };
         let sides = Sides { comparer: &comparer, environments: &environments };
         // Two repositories can share a commit, and a series must appear once.
-        let own: Vec<Environment> = unmeasured.extract_if(.., |one| sides.of_environment(one).is_some()).collect();
-        let all: Vec<Side> = own.iter().filter_map(|one| sides.of_environment(one)).collect();
+        let own: Vec<_> = unmeasured.extract_if(.., |one| sides.of_listed(one).is_some()).collect();
+        let all: Vec<Side> = own.iter().filter_map(|one| sides.of_listed(one)).collect();
         for (environment, side) in own.iter().zip(&all) {
             if Instant::now() > deadline {
                 return Ok(measured);
@@ -82,9 +82,9 @@ async fn measure(
 async fn lead_time(
     state: &WhereState,
     sides: &Sides<'_>,
-    environment: &Environment,
+    environment: &ListedEnvironment,
 ) -> Result<Option<Duration>, LedgerError> {
-    let latest: Vec<_> = sides.deployed_commits(environment).take(2).collect::<Result<_, _>>()?;
+    let latest: Vec<_> = sides.deployed_commits(environment)?.take(2).collect();
     let [current, previous] = &latest[..] else { return Ok(None) };
     Ok(match state.merge_times.between(sides, previous.commit, current.commit).await? {
         Arrivals::Merged { median, .. } => Some(current.at.since(median)),

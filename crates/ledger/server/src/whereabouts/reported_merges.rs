@@ -15,7 +15,7 @@ pub(crate) struct LedgerMerges<'a> {
     ledger: &'a Ledger,
     repository: &'a Followed,
     forges: BTreeSet<String>,
-    /// The URLs that pull request number 1 could have. Those of the others differ only in their number.
+    /// The ids that pull request number 1 could have at these forges. Those of the others differ only in their number.
     possible_ids: OnceCell<Vec<PullRequestId>>,
     /// A read that has failed, so that the result is incomplete.
     error: RefCell<Option<LedgerError>>,

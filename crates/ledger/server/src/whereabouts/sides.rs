@@ -13,14 +13,12 @@ use plimsoll_ledger_storage::LedgerError;
 use plimsoll_ledger_wire::http::v1::{ComparisonSide, SideKind};
 
 use super::comparison::Comparer;
+use crate::environments::kept_list::{DEPLOYMENTS_MAX, ListedEnvironment};
 use crate::environments::view::Environments;
 
 /// The kinds of sides, in the order in which a name is tried.
 const KINDS: [SideKind; 5] =
     [SideKind::Environment, SideKind::Green, SideKind::Tag, SideKind::Branch, SideKind::Commit];
-
-/// How many deployments of an environment are read, as in an answer of `where`.
-const DEPLOYMENTS_MAX: usize = 30;
 
 #[derive(Debug, Clone)]
 pub(crate) struct Side {
@@ -75,7 +73,7 @@ impl Sides<'_> {
 
     /// The environments that run a known commit of the repository, in the order in which they get a change.
     pub(crate) async fn all_environments(&self) -> Result<Vec<Side>, LedgerError> {
-        Ok(self.environments.in_order().await?.iter().filter_map(|one| self.of_environment(one)).collect())
+        Ok(self.environments.in_order().await?.iter().filter_map(|one| self.of_listed(one)).collect())
     }
 
     /// Where a side gets its changes from: the environment of its project before it, or else last green, or else the default branch.
@@ -122,15 +120,14 @@ impl Sides<'_> {
     /// The known commits among the latest deployments of an environment, from its current deployment backwards.
     pub(crate) fn deployed_commits(
         &self,
-        environment: &Environment,
-    ) -> impl Iterator<Item = Result<DeployedCommit, LedgerError>> {
-        let Environment { name, created_by, current, .. } = environment;
-        let known = move |Deployment { sequence, subject, deployed_at: at, .. }| {
-            let commit = self.comparer.commit_of(self.environments.repositories, &subject)?;
-            (sequence >= *created_by).then_some(DeployedCommit { sequence, at, commit })
+        listed: &ListedEnvironment,
+    ) -> Result<impl Iterator<Item = DeployedCommit>, LedgerError> {
+        let Environment { created_by, current, .. } = &listed.environment;
+        let known = move |Deployment { sequence, subject, deployed_at, .. }: &Deployment| {
+            let commit = self.comparer.commit_of(self.environments.repositories, subject)?;
+            (sequence >= created_by).then_some(DeployedCommit { sequence: *sequence, at: *deployed_at, commit })
         };
-        let all = iter::once(Ok(current.clone())).chain(self.environments.history(name, Some(current.place())));
-        all.take(DEPLOYMENTS_MAX).filter_map(move |deployment| deployment.map(known).transpose())
+        Ok(iter::once(current).chain(listed.earlier(self.environments)?).take(DEPLOYMENTS_MAX).filter_map(known))
     }
 
     /// The environments among some sides to which their forge has objections.
@@ -143,8 +140,13 @@ impl Sides<'_> {
         Ok(found)
     }
 
-    pub(super) fn of_environment(&self, environment: &Environment) -> Option<Side> {
-        let commit = self.comparer.commit_of(self.environments.repositories, &environment.current.subject)?;
+    fn of_environment(&self, environment: &Environment) -> Option<Side> {
+        self.of_listed(&ListedEnvironment::new(environment.clone()))
+    }
+
+    pub(super) fn of_listed(&self, ListedEnvironment { environment, source, .. }: &ListedEnvironment) -> Option<Side> {
+        let Comparer { repository, history } = self.comparer;
+        let commit = source.as_ref()?.commit_in(self.environments.repositories, repository, history)?;
         Some(Side { kind: SideKind::Environment, name: environment.name.to_string(), commit })
     }
 

@@ -3,6 +3,8 @@
 mod history;
 mod oracle;
 
+use std::sync::Arc;
+
 use plimsoll_ledger_wire::http::v1::{StepKind, Whereabouts};
 use plimsoll_server::http::brief_reads::briefly;
 use plimsoll_test_size::small_or_long;
@@ -60,6 +62,25 @@ async fn check(operations: Vec<Operation>) -> Result<(), TestCaseError> {
         prop_assert_eq!(steps(briefly(history.ask(&indexes, url.as_str())).await), earlier);
     }
     Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_list_of_environments_and_the_version_of_the_merges_outlast_other_events() {
+    let mut history = History::start().await;
+    let deploy = |environment| Operation::Deploy { environment, age: 0, is_package: false };
+    let merges_as_of = |history: &History| history.consensus.ledger().merges_as_of(&history.tenant).unwrap();
+    history.apply(Operation::Merge { number: 1, queue: 0, style: Style::Squash }).await;
+    history.apply(deploy(0)).await;
+    let (listed, merges) = (history.environments().await, merges_as_of(&history));
+
+    history.apply(Operation::Direct(2)).await;
+    assert_eq!(merges_as_of(&history), merges);
+    history.apply(Operation::ReportMerge(1)).await;
+    assert_ne!(merges_as_of(&history), merges);
+    assert!(Arc::ptr_eq(&history.environments().await, &listed));
+
+    history.apply(deploy(1)).await;
+    assert_eq!([listed.len(), history.environments().await.len()], [1, 2]);
 }
 
 proptest! {

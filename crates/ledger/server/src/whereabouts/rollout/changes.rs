@@ -58,7 +58,7 @@ pub(crate) async fn list_rollout_changes(
         let history = &view.history;
         let comparer = Comparer { repository: Arc::clone(repository), history: Arc::clone(history) };
         let sides = Sides { comparer: &comparer, environments: &environments };
-        let linked: Vec<_> = all.iter().filter_map(|one| sides.of_environment(one)).take(ITEMS_MAX).collect();
+        let linked: Vec<_> = all.iter().filter_map(|one| sides.of_listed(one)).take(ITEMS_MAX).collect();
         let objected = sides.objections_to(&linked)?;
         for change in comparer.ask(ledger, move |changes| changes.latest(trunk.head, depth)).await? {
             let title = comparer.title_of(ledger, change)?;

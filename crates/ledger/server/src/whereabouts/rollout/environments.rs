@@ -49,7 +49,7 @@ pub(crate) async fn list_rollout_environments(
     let all = environments.in_order().await?;
     let epochs = reading.epochs()?;
     let matches = filter.matcher();
-    let mut unlisted: BTreeSet<&str> = all.iter().map(|one| one.name.as_str()).collect();
+    let mut unlisted: BTreeSet<&str> = all.iter().map(|one| one.environment.name.as_str()).collect();
     unlisted.retain(|one| matches(one) && name.as_deref().is_none_or(|name| name == *one));
     let unlinked = |environment: &Environment| {
         environments.current_json(environment, &epochs).map(|current| RolloutEnvironment {
@@ -70,7 +70,7 @@ pub(crate) async fn list_rollout_environments(
             Comparer { repository: Arc::clone(repository), history: repository.view(deadline).await?.history };
         let sides = Sides { comparer: &comparer, environments: &environments };
         let (own, linked): (Vec<_>, Vec<_>) =
-            all.iter().filter_map(|one| Some((one, sides.of_environment(one)?))).unzip();
+            all.iter().filter_map(|one| Some((&one.environment, sides.of_listed(one)?))).unzip();
         let repository_name = repository.name.as_ref().map(ToString::to_string);
         list.repositories.extend(repository_name.clone().filter(|_| !own.is_empty()));
         for (environment, side) in own.into_iter().zip(&linked) {
@@ -91,7 +91,9 @@ pub(crate) async fn list_rollout_environments(
     list.repositories.sort();
     list.total += unlisted.len() as u64;
     let room = filter.limit() - list.items.len();
-    for environment in all.iter().filter(|one| unlisted.contains(one.name.as_str())).take(room) {
+    for environment in
+        all.iter().map(|one| &one.environment).filter(|one| unlisted.contains(one.name.as_str())).take(room)
+    {
         list.items.push(unlinked(environment)?);
     }
     Ok(reading.answer(&list))

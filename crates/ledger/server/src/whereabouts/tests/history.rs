@@ -24,6 +24,7 @@ use plimsoll_wire::record::v1::StoredIdentity;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+use crate::environments::kept_list::{KeptLists, ListedEnvironment};
 use crate::environments::settings::ConfiguredEnvironments;
 use crate::environments::view::Environments;
 use crate::repositories::all::Repositories;
@@ -113,6 +114,7 @@ pub(super) struct History {
     pub(super) projections: Projections,
     pub(super) intents: BTreeMap<CommitId, Intent>,
     queues: Queues,
+    lists: KeptLists,
     repository: Arc<FakeRepository>,
     commits: Vec<CommitId>,
     packages: Vec<PackageId>,
@@ -174,6 +176,7 @@ impl History {
             projections,
             intents,
             queues,
+            lists: KeptLists::default(),
             repository,
             commits,
             packages,
@@ -184,10 +187,16 @@ impl History {
     }
 
     pub(super) async fn ask(&self, indexes: &Indexes, text: &str) -> Option<Whereabouts> {
-        let Self { tenant, consensus, projections, queues, .. } = self;
+        let Self { tenant, consensus, projections, queues, lists, .. } = self;
         let (repositories, configured) = (Repositories::of_queues(queues), ConfiguredEnvironments::default());
-        let environments = Environments::new(consensus, tenant, &configured, &repositories, &[]).unwrap();
+        let environments = Environments::new(consensus, tenant, &configured, &repositories, lists, &[]).unwrap();
         answer(&Lookup::new(tenant, consensus, projections, indexes, environments), text, None).await.unwrap()
+    }
+
+    pub(super) async fn environments(&self) -> Arc<[ListedEnvironment]> {
+        let Self { tenant, consensus, queues, lists, .. } = self;
+        let (repositories, configured) = (Repositories::of_queues(queues), ConfiguredEnvironments::default());
+        Environments::new(consensus, tenant, &configured, &repositories, lists, &[]).unwrap().in_order().await.unwrap()
     }
 
     pub(super) async fn apply(&mut self, operation: Operation) {
