@@ -6,6 +6,7 @@ use plimsoll_ledger_wire::http::v1::{
     Evidence, RolloutChange, RolloutChangeList, RolloutEnvironment, RolloutEnvironmentList, RolloutPresence, StepKind,
     StepState, Whereabouts,
 };
+use plimsoll_server::http::brief_reads::briefly;
 
 use super::{cards, steps, whereabouts};
 use crate::api::Read;
@@ -25,7 +26,7 @@ pub(crate) async fn page(context: &Context) -> Read<Page> {
     let repository = match context.query.get("repository") {
         Some(name) => Some(name.to_owned()),
         None => {
-            let first: RolloutEnvironmentList = context.api.get(cards::api_url().with("limit", 1)).await?;
+            let first: RolloutEnvironmentList = briefly(context.api.get(cards::api_url().with("limit", 1))).await?;
             first.repositories.into_iter().next()
         }
     };
@@ -66,9 +67,8 @@ async fn red_head(context: &Context, repository: Option<&str>, changes: &Rollout
         return Ok(None);
     };
     let head = repository.map_or_else(|| branch.clone(), |repository| format!("{repository}@{branch}"));
-    let Some(found): Option<Whereabouts> = context.api.find(Url::new("/where").with("of", &head)).await? else {
-        return Ok(None);
-    };
+    let found = briefly(context.api.find::<Whereabouts>(Url::new("/where").with("of", &head)));
+    let Some(found) = found.await? else { return Ok(None) };
     let is_red = found.steps.iter().any(|step| (step.kind(), step.state()) == (StepKind::Validated, StepState::Red));
     Ok(is_red.then(|| {
         html! {

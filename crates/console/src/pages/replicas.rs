@@ -2,6 +2,7 @@
 
 use maud::html;
 use plimsoll_domain::projection::Token;
+use plimsoll_server::http::brief_reads::briefly;
 use plimsoll_wire::http::v1::Explanation;
 
 use super::artifact;
@@ -13,7 +14,7 @@ use crate::{links, parts};
 pub(crate) async fn page(context: &Context) -> Read<Page> {
     let id = context.query.get("id").unwrap_or_default();
     let Explanation { mut members, committed_version: here, .. } =
-        context.api.get(artifact::api_url(id).path("/explanation")).await?;
+        briefly(context.api.get(artifact::api_url(id).path("/explanation"))).await?;
     members.sort_by(|one, other| one.region.cmp(&other.region));
     let now = html! { span.when { "now" } " " };
     let main = html! {

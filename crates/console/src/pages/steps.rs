@@ -17,6 +17,9 @@ use crate::words;
 const DETAILED_MAX: usize = 3;
 const HISTORY_ROWS: usize = 6;
 
+/// How many steps of a stage name the region that recorded them. Each takes a search among the events.
+const WITH_REGION_MAX: usize = 100;
+
 /// A kind of step, in the order of a change's way.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Stage {
@@ -105,7 +108,9 @@ pub(super) async fn rows(context: &Context, found: &Whereabouts, stage: Stage) -
             Stage::Packages | Stage::Running => running(step),
         };
         let subject = step.name.as_ref().or(found.pr_url.as_ref()).map_or("", String::as_str);
-        lines.push(html! { li { (context.recorded(subject, step.at.as_deref()).await) div.fact { (fact) } } });
+        let at = step.at.as_deref();
+        let when = if place < WITH_REGION_MAX { context.recorded(subject, at).await } else { context.when(at, None) };
+        lines.push(html! { li { (when) div.fact { (fact) } } });
     }
     Ok(html! { ol.lines { @for line in lines { (line) } } })
 }

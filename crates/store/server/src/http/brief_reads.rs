@@ -1,10 +1,11 @@
-//! Reads that do not compare commits with what is deployed. That is most of their cost, and some pages of the console do not show it.
+//! Reads that leave out the most expensive part of their answer, for the pages of the console that do not show it.
 
 tokio::task_local! {
     static BRIEF: ();
 }
 
-/// Runs a read in which `/where` has no steps for packages and environments, and `/rollout/environments` has no gaps.
+/// Runs a read in which `/where` has no steps for packages and environments, `/rollout/environments` has no gaps, and the explanation of
+/// an artifact has only the refs of its latest write.
 pub async fn briefly<Answer>(read: impl Future<Output = Answer>) -> Answer {
     BRIEF.scope((), read).await
 }

@@ -8,6 +8,7 @@ use axum::response::Response;
 use plimsoll_domain::id::{ArtifactId, Status};
 use plimsoll_domain::projection::{DecidedRef, Decider, Fact, FactKey, Resolution, Transition};
 use plimsoll_domain::timestamp::UnixNanos;
+use plimsoll_storage::projection::PAGE_ROWS_MAX;
 use plimsoll_wire::http::v1::{ArtifactConflicts, Conflict, ConflictList, Conflicts, NewTransition, ProducedRef};
 use plimsoll_wire::record::v1::StoredFact;
 use tokio::task::yield_now;
@@ -121,8 +122,8 @@ async fn recent_conflicts(
 async fn conflicts_of(app: &App, reader: &Reader, artifact: &ArtifactId) -> Result<Vec<Conflict>, ApiError> {
     let Reader { caller, readable } = reader;
     let tenant = &caller.tenant;
-    let mut refs =
-        explanation(app, tenant, artifact).await?.map(|(_, explanation)| explanation.refs).unwrap_or_default();
+    let explained = explanation(app, tenant, artifact, PAGE_ROWS_MAX).await?;
+    let mut refs = explained.map(|(_, explanation)| explanation.refs).unwrap_or_default();
     let mut reused = Vec::new();
     for lost in app.projections.reused(tenant, artifact).await? {
         let (Some(transition), Some(by)) = (lost.transition(), Decider::of(&lost)) else { continue };

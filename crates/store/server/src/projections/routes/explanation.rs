@@ -11,6 +11,7 @@ use plimsoll_wire::http::v1::{ExplainedRef, Explanation as Explained, MemberToke
 use super::artifact_path::{ArtifactPath, ArtifactReader};
 use crate::http::access::Caller;
 use crate::http::app::App;
+use crate::http::brief_reads::is_brief;
 use crate::http::error::ApiError;
 use crate::http::extract::NoQuery;
 use crate::http::prefix_access::Reader;
@@ -46,7 +47,8 @@ pub(super) async fn get_explanation(
             cluster.tokens(tenant, &artifact).await
         }
     };
-    let explained = app.requests.turns.run(&caller, || explanation(&app, tenant, &artifact)).await??;
+    let rows_max = if is_brief() { 1 } else { PAGE_ROWS_MAX };
+    let explained = app.requests.turns.run(&caller, || explanation(&app, tenant, &artifact, rows_max)).await??;
     let (token, explanation) = explained.ok_or_else(ApiError::not_projected)?;
     let marks = explanation.deciding_marks();
     let (status, by) = explanation.status.ok_or_else(ApiError::not_projected)?;
@@ -80,9 +82,10 @@ pub(super) async fn explanation(
     app: &App,
     tenant: &TenantId,
     artifact: &ArtifactId,
+    rows_max: usize,
 ) -> Result<Option<(Token, Explanation)>, ApiError> {
     let Some(cursor) = app.projections.cursor(tenant, artifact).await? else { return Ok(None) };
-    let facts = app.projections.visible_facts(tenant, artifact, PAGE_ROWS_MAX, |_| true).await?;
+    let facts = app.projections.visible_facts(tenant, artifact, rows_max, |_| true).await?;
     let mut explanation = explain(&facts);
     // A long history is read only in part, but a status or an attribute from before that part may still stand.
     if let Some(oldest) = facts.last() {
