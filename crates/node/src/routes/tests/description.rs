@@ -97,7 +97,7 @@ async fn the_pages_load_nothing_from_elsewhere() {
     assert_eq!((page.status, page.header("content-type")), (200, "text/html"));
     assert!(page.header("content-security-policy").starts_with("default-src 'none'"));
     let html = page.body;
-    let links = html.split(['"', '\'']).filter(|text| text.ends_with(".js") || text.ends_with(".css"));
+    let links = html.split(['"', '\'']).filter(|text| [".js", ".css", ".png"].iter().any(|end| text.ends_with(end)));
     for link in links {
         assert!(!link.contains("//"), "{link}");
         assert_eq!(get(&format!("/docs/{}", link.trim_start_matches("./"))).await.status, 200, "{link}");
