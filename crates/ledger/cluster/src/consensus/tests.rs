@@ -270,7 +270,7 @@ async fn many_directives_are_retired_at_once() {
 
 #[tokio::test(start_paused = true)]
 async fn a_node_that_was_away_for_long_fetches_the_events() {
-    let log_kept = small_or_full(20, LedgerDisk::LOG_KEPT);
+    let log_kept = small_or_long(20, LedgerDisk::LOG_KEPT);
     let net = Net::keeping(log_kept);
     let mut nodes = net.three().await;
     let away = nodes.iter().position(|node| !node.leads()).unwrap();
