@@ -33,7 +33,10 @@ impl Counted {
             of_rows.fetch_add(1, Ordering::SeqCst);
         });
         let engine = Arc::new(Hooked { on_read, on_row, ..Hooked::default() });
-        Self { store: Fixture::named(engine, node, |options| options.group_writes_max = group_writes_max), reads }
+        let (store, mut writer) = Fixture::open(engine, node, |options| options.group_writes_max = group_writes_max);
+        // A writer whose thread starts late would load the keys of the first posts into its filter, and those reads would be counted.
+        writer.work_between_groups();
+        Self { store: Fixture { writer: Some(thread::spawn(|| writer.run())), ..store }, reads }
     }
 
     async fn cost<Output>(&self, work: impl Future<Output = Output>) -> (u64, Output) {

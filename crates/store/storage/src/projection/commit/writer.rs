@@ -278,7 +278,7 @@ impl Writer {
     }
 
     /// Takes one step with what is rebuilt after a start, and writes a checkpoint if one is due.
-    fn work_between_groups(&mut self) {
+    pub(crate) fn work_between_groups(&mut self) {
         let shared = Arc::clone(&self.shared);
         let _writing = shared.writing.begin();
         self.update_fingerprints(CheckpointWhen::Due);
