@@ -41,6 +41,8 @@ async function open(profile, user, artifact) {
   await shows(page, "nav", "Sign in as");
   await click(page, user);
   await shows(page, "aside", "Status:");
+  // The columns load after the card, and cannot load once a test has gone offline.
+  await page.getByText("Loading…").first().waitFor({ state: "detached" });
   await isCurrent(page);
   return page;
 }
