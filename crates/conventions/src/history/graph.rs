@@ -208,6 +208,9 @@ impl Graph {
 
     /// How many first parents lead from `new` to `old`. It walks only as far as the trunk, which has no fork.
     pub(super) fn distance(&self, old: Vertex, new: Vertex) -> Option<u32> {
+        if !self.is_ancestor(old, new) {
+            return None;
+        }
         let reached = self.line(new).take_while(|one| *one >= old).find(|one| *one == old || self.is_on_trunk(*one))?;
         (reached == old || self.is_on_trunk(old))
             .then(|| self.places[new.index()].depth - self.places[old.index()].depth)
