@@ -126,7 +126,7 @@ fn same_transition<'a>(posted: &Transition, known: &'a Fact) -> Result<&'a Trans
     for (key, resolution) in posted.resolutions() {
         let Some(standing) = stored.resolution_of(key).filter(|standing| !standing.means(resolution)) else { continue };
         // With a single stamp, the resolution is part of the first post, and not that of a callback.
-        if known.first == known.last || standing.agrees_with(resolution) {
+        if !known.has_several_stamps() || standing.agrees_with(resolution) {
             return Err(Refusal::TransitionConflict);
         }
         return Err(Refusal::ResolvedRefConflict { key: key.clone(), standing: standing.clone() });
