@@ -11,9 +11,9 @@ use super::{AsOf, Ledger, LedgerError, layout};
 
 impl Ledger {
     /// Changes whenever an environment of the tenant or its history does, and is `None` meanwhile.
-    pub fn environments_as_of(&self, tenant: &TenantId) -> Option<[AsOf; 2]> {
-        // Every change of a history also writes the environment or its timeline.
-        Some([self.changes.as_of(&layout::environments(tenant))?, self.changes.as_of(&layout::timelines(tenant))?])
+    pub fn environments_as_of(&self, tenant: &TenantId) -> Option<AsOf> {
+        // Every report writes the row of its environment, even a late one that changes only the history.
+        self.changes.as_of(&layout::environments(tenant))
     }
 
     /// An environment, unless it was deleted.

@@ -177,11 +177,6 @@ pub(super) fn environments(tenant: &TenantId) -> Vec<u8> {
     key(tenant, &[&[ENVIRONMENT]])
 }
 
-/// The prefix of the timelines of a tenant's environments.
-pub(super) fn timelines(tenant: &TenantId) -> Vec<u8> {
-    key(tenant, &[&[TIMELINE]])
-}
-
 /// The prefix of an environment's deployments that were reported with a time, in their order.
 pub(super) fn timed_deployments(tenant: &TenantId, environment: &EnvironmentName) -> Vec<u8> {
     key(tenant, &[&[TIMED_DEPLOYMENT], environment.as_str().as_bytes(), &[0]])

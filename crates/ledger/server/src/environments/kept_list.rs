@@ -19,7 +19,7 @@ pub(crate) const DEPLOYMENTS_MAX: usize = 30;
 pub struct KeptLists(Mutex<BTreeMap<TenantId, Arc<KeptList>>>);
 
 pub(super) struct KeptList {
-    pub(super) as_of: [AsOf; 2],
+    pub(super) as_of: AsOf,
     pub(super) shown: Arc<[ListedEnvironment]>,
     /// A fetch can decide which of these are hidden, without any change to the ledger.
     pub(super) rivals: Vec<Rivals>,
@@ -41,7 +41,7 @@ pub(crate) struct ListedEnvironment {
 }
 
 impl KeptLists {
-    pub(super) fn get(&self, tenant: &TenantId, as_of: [AsOf; 2]) -> Option<Arc<KeptList>> {
+    pub(super) fn get(&self, tenant: &TenantId, as_of: AsOf) -> Option<Arc<KeptList>> {
         self.0.lock().get(tenant).filter(|list| list.as_of == as_of).cloned()
     }
 
