@@ -1,4 +1,4 @@
-//! Measures everything in `docs/reference/benchmarks.md`, with real nodes on this machine. That page lists the programs it needs.
+//! Measures everything in `docs/internals/benchmarks.md`, with real nodes on this machine. That page lists the programs it needs.
 //!
 //! Each measure prints a Markdown table as it goes. The program fails if a figure is [worse than in the previous release](regressions),
 //! if one of the few fixed limits is missed, or if a measure could not run.

@@ -371,7 +371,7 @@ impl Config {
     }
 
     /// Bytes of memory for everything that is cached: the configured value, or a default that keeps a node with 100,000 artifacts at
-    /// about 200 MiB (`docs/reference/benchmarks.md`).
+    /// about 200 MiB (`docs/internals/benchmarks.md`).
     fn cache_bytes(&self) -> u64 {
         let engine = Directory::kind_of(&self.data_dir).or(self.engine).unwrap_or_default();
         self.cache_bytes.unwrap_or(match engine {
