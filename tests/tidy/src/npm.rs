@@ -26,9 +26,7 @@ pub(crate) fn check_client(program: &Path) -> Result<(), Trouble> {
 
 /// Packs this program for npm, installs it into an empty project, and runs the tests of the example there.
 pub(crate) fn check_packed_program(program: &Path) -> Result<(), Trouble> {
-    // The step for the client may be using the usual copy.
-    let copy = tools::target().join("cross/npm");
-    check_in(&copy, CLIENT, &READ_BY_CLIENT, &["build", "test:packed"], program)
+    check(CLIENT, &READ_BY_CLIENT, &["build", "test:packed"], program)
 }
 
 /// Lints the console's script and stylesheet, and runs its tests in Chromium.
@@ -41,14 +39,11 @@ pub(crate) fn check_console(program: &Path) -> Result<(), Trouble> {
 
 /// Runs scripts in a copy of a package and of the `others` that it reads, so that nothing is written beside the source.
 fn check(package: &str, others: &[&str], scripts: &[&str], program: &Path) -> Result<(), Trouble> {
-    check_in(&tools::target().join("npm"), package, others, scripts, program)
-}
-
-fn check_in(copy: &Path, package: &str, others: &[&str], scripts: &[&str], program: &Path) -> Result<(), Trouble> {
+    let copy = tools::target().join("npm");
     tools::programs(&[("npm", "npm"), ("chromium", "chromium")])?;
     for path in others.iter().chain([&package]) {
         let (from, to) = (root().join(path), copy.join(path));
-        let copied = fs::create_dir_all(to.parent().unwrap_or(copy))
+        let copied = fs::create_dir_all(to.parent().unwrap_or(&copy))
             .and_then(|()| if from.is_dir() { replace(&from, &to) } else { fs::copy(&from, &to).map(drop) });
         copied.map_err(|error| Trouble::Failed(format!("{path} cannot be copied: {error}")))?;
     }

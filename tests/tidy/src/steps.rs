@@ -78,6 +78,8 @@ pub static STEPS: [Step; 23] = [
     Step::new(Lane::Computing, "format", "rustfmt", format),
     Step::new(Lane::Computing, "simulation", "new seeds of the standard scenario and of ready ones", simulation::seeds)
         .after_build(),
+    // In the usual run, this lane is the first to be free.
+    Step::new(Lane::Computing, "npm", "the client for browsers", |_| npm::check_client(&program())).after_build(),
     Step::new(Lane::Computing, "shipped", "the programs compile without the features of tests", shipped).long(),
     Step::new(Lane::Computing, "docs", "rustdoc", documentation).long(),
     Step::new(Lane::Computing, "fuzz-targets", "the fuzzer's lock file, and with --long its programs", fuzz_targets),
@@ -104,7 +106,6 @@ pub static STEPS: [Step; 23] = [
     Step::new(Lane::Tools, "deploy", "packages, charts and dashboards", |depth| deployments::check(&program(), depth))
         .after_build(),
     Step::new(Lane::Tools, "console", "the console in Chromium", |_| npm::check_console(&program())).after_build(),
-    Step::new(Lane::Tools, "npm", "the client for browsers", |_| npm::check_client(&program())).after_build(),
     Step::new(Lane::Tools, "licences", "licences and sources of the dependencies", licences),
 ];
 
