@@ -32,9 +32,9 @@ pub struct Step {
 pub enum Lane {
     /// Before all others.
     First,
-    /// Keeps all cores busy. Of the parallel lanes only this one compiles, as cargo locks the target folder.
+    /// Has a lower priority. Of the parallel lanes only this one compiles, as cargo locks the target folder.
     Computing,
-    /// Runs the slow suites, and then short steps, so that it ends at about the same time as [`Lane::Tools`].
+    /// Runs the slow suites.
     EndToEnd,
     /// Waits for downloads, browsers and other tools.
     Tools,
@@ -64,7 +64,7 @@ impl Step {
     }
 }
 
-/// All steps, in their order within each lane.
+/// All steps, in their order within each lane. Steps that wait come before those that compute, so that no core is idle near the end.
 pub static STEPS: [Step; 23] = [
     Step::new(Lane::First, "test", "`cargo test`, with larger sizes", rust_tests::quick),
     // It replaces the programs in the target folder, so it comes before the build.
@@ -76,10 +76,9 @@ pub static STEPS: [Step; 23] = [
         .after_build()
         .long(),
     Step::new(Lane::Computing, "format", "rustfmt", format),
+    Step::new(Lane::Computing, "npm", "the client for browsers", |_| npm::check_client(&program())).after_build(),
     Step::new(Lane::Computing, "simulation", "new seeds of the standard scenario and of ready ones", simulation::seeds)
         .after_build(),
-    // In the usual run, this lane is the first to be free.
-    Step::new(Lane::Computing, "npm", "the client for browsers", |_| npm::check_client(&program())).after_build(),
     Step::new(Lane::Computing, "shipped", "the programs compile without the features of tests", shipped).long(),
     Step::new(Lane::Computing, "docs", "rustdoc", documentation).long(),
     Step::new(Lane::Computing, "fuzz-targets", "the fuzzer's lock file, and with --long its programs", fuzz_targets),
@@ -97,8 +96,6 @@ pub static STEPS: [Step; 23] = [
     Step::new(Lane::EndToEnd, "e2e", "real nodes, disks and networks", rust_tests::end_to_end).after_build(),
     Step::new(Lane::EndToEnd, "simulator", "the commands of the simulator, and its regressions", rust_tests::simulator)
         .after_build(),
-    Step::new(Lane::EndToEnd, "api-fuzz", "requests that are drawn from the OpenAPI document", api_fuzz).after_build(),
-    Step::new(Lane::EndToEnd, "manifests", "other encoders write the same manifests", other_encoders).after_build(),
     Step::new(Lane::EndToEnd, "kubernetes", "the chart under three real kubelets", kubernetes).after_build().long(),
     Step::new(Lane::EndToEnd, "regions", "the chart in three regions, with real API servers", regions)
         .after_build()
@@ -106,6 +103,8 @@ pub static STEPS: [Step; 23] = [
     Step::new(Lane::Tools, "deploy", "packages, charts and dashboards", |depth| deployments::check(&program(), depth))
         .after_build(),
     Step::new(Lane::Tools, "console", "the console in Chromium", |_| npm::check_console(&program())).after_build(),
+    Step::new(Lane::Tools, "api-fuzz", "requests that are drawn from the OpenAPI document", api_fuzz).after_build(),
+    Step::new(Lane::Tools, "manifests", "other encoders write the same manifests", other_encoders).after_build(),
     Step::new(Lane::Tools, "licences", "licences and sources of the dependencies", licences),
 ];
 
