@@ -11,9 +11,8 @@ fn seed_of(path: &Path) -> &str {
     name.rsplit_once('-').expect("the file's name ends with a seed").1
 }
 
-/// Runs that broke a promise, and of which no smaller one was found that breaks the same.
-const SEEDS: &[&[&str]] = &[
-    &["--seconds", "10", "--seed", "506455"],
+/// Runs that broke a promise of the ledger, and of which no smaller one was found that breaks the same.
+const LEDGER_SEEDS: &[&[&str]] = &[
     // A leader that was replaced sent entries with a gap before them.
     &["changing-leaders", "--seed", "20422"],
     // Two nodes that started afresh lost their votes, though they had their seats still.
@@ -26,10 +25,16 @@ const SEEDS: &[&[&str]] = &[
     &["--seconds", "10", "--seed", "609167337"],
     // A node rejoined with a new id and its old seat, and the leader kept removing the seat because the old id was gone.
     &["--seconds", "10", "--seed", "710000970"],
-    // An empty node took its own roster, repeated by an empty node of protocol 4, as proof of a cluster, and refused the real one.
-    &["--seconds", "10", "--seed", "747667961"],
     // The leader polled a learner on a connection that was dead in one direction, so a new ledger got no voters.
     &["--seconds", "10", "--seed", "780036895"],
+];
+
+/// Like [`LEDGER_SEEDS`], for the store and its members.
+const STORE_SEEDS: &[&[&str]] = &[
+    // A new node waited for ever for what a peer had announced before that peer was put back to an older state.
+    &["--seconds", "10", "--seed", "506455"],
+    // An empty node took its own roster, repeated by an empty node of protocol 4, as proof of a cluster, and refused the real one.
+    &["--seconds", "10", "--seed", "747667961"],
     // A callback moved a fact past the end of a resumed feed's backlog, and the feed said that it was current without it.
     &["untended", "--seed", "1014"],
     // A false alarm: a post that all nodes had refused was sent again after a deletion, and counted as a retry.
@@ -38,12 +43,21 @@ const SEEDS: &[&[&str]] = &[
     &["churn", "--seed", "91090"],
 ];
 
-#[test]
-fn regression_seeds_pass() {
-    for &run in SEEDS {
+fn assert_all_pass(runs: &[&[&str]]) {
+    for &run in runs {
         let output = simulate(&[&["run"], run].concat());
         assert!(output.status.success(), "{}", text(&output));
     }
+}
+
+#[test]
+fn regression_seeds_of_the_ledger_pass() {
+    assert_all_pass(LEDGER_SEEDS);
+}
+
+#[test]
+fn regression_seeds_of_the_store_pass() {
+    assert_all_pass(STORE_SEEDS);
 }
 
 #[test]

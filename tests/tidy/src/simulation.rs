@@ -13,8 +13,8 @@ const SCENARIOS: &str = "sim/scenarios";
 /// A run that takes longer hangs, in seconds. It may have a small share of a core.
 const PATIENCE_S: &str = "900";
 
-/// A usual run takes a ninth of the ready scenarios, and the new seed says which. The long run takes all.
-const SCENARIO_GROUPS: u64 = 9;
+/// A usual run takes a sixth of the ready scenarios, and the new seed says which. The long run takes all.
+const SCENARIO_GROUPS: u64 = 6;
 
 /// Each run takes this scenario, as nodes of released protocols must work beside new nodes.
 const ALWAYS: &str = "rolling-upgrade";
