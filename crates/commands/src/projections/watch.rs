@@ -1,4 +1,4 @@
-//! `plimsoll artifacts watch`: prints the change feed, or runs a [job](job) for a selection.
+//! `plimsoll artifacts watch`: prints the change feed, or runs a [job] for a selection.
 
 mod command;
 mod entry;
