@@ -64,7 +64,7 @@ impl Step {
     }
 }
 
-/// All steps, in their order within each lane. Steps that wait come before those that compute, so that no core is idle near the end.
+/// All steps, in their order within each lane. The simulations follow the long steps that wait, so that no core is idle near the end.
 pub static STEPS: [Step; 23] = [
     Step::new(Lane::First, "test", "`cargo test`, with larger sizes", rust_tests::quick),
     // It replaces the programs in the target folder, so it comes before the build.

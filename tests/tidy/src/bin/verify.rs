@@ -94,7 +94,7 @@ fn run_step(worker: &Path, step: &Step, depth: Depth, output: Output) -> io::Res
     let (begun, name) = (Instant::now(), step.name);
     let log_path = tools::target().join(format!("verify/{name}.log"));
     println!("── {name}: {}", step.meaning);
-    // The steps that wait have short timeouts, so they get a core first. Simulations have a timeout too, and must not starve.
+    // The end-to-end tests have short timeouts, so they get a core first. Simulations have a timeout too, and must not starve.
     let niceness = if step.lane == Lane::Computing { "2" } else { "0" };
     let (reader, writer) = io::pipe()?;
     let mut child = Command::new("nice")
