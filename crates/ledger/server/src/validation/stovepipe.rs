@@ -3,7 +3,7 @@
 //! It is a second view of the queues that the HTTP API serves, with the same API tokens, rate limits and consistency of reads.
 //!
 //! - [`server`] accepts and serves connections, and [`router`] hands each call to its service.
-//! - [`service`] has the handlers. They use [`history`], [`listing`] and [`projects`], [`spelling`] for ids, and [`status`] for errors.
+//! - `service` has the handlers. They use `history`, `listing` and `projects`, `spelling` for ids, and `status` for errors.
 
 mod history;
 mod listing;

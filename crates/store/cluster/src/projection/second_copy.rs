@@ -3,7 +3,7 @@
 //! The wait never fails. A node waits only for neighbours that are [prompt](crate::members::roster::confirmations), and otherwise answers
 //! alone, so that it keeps working when it is cut off. Each wait returns the number of disks that are known to have the write.
 //!
-//! Clients that need their copies send `Plimsoll-Ack`, and wait in [`acknowledging`](super::acknowledging).
+//! Clients that need their copies send `Plimsoll-Ack`, and wait in [`acknowledging`].
 
 use std::time::Duration;
 

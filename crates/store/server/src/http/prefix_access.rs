@@ -1,5 +1,5 @@
-//! The one place that checks prefixes. Every read of artifacts has a [`Reader`], every post a [`Poster`], and every deletion
-//! or repair a [`Repairer`].
+//! The one place that checks prefixes. Every read of artifacts has a [`Reader`], every post a `Poster`, and every deletion
+//! or repair a `Repairer`.
 //!
 //! A route about one artifact refuses an id outside the prefixes, whether or not the artifact exists. A list passes [`Reader::readable`] to
 //! the store, which looks at no other rows.

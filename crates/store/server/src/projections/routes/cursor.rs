@@ -4,7 +4,7 @@
 //! change.
 //!
 //! The router calls `get_cursor`. A request that cannot wait skips the router by `fast_path`, if its version is in memory. Both ways have the
-//! access check of [`ArtifactReader`], and get their response from `Question::respond`.
+//! access check of `ArtifactReader`, and get their response from `Question::respond`.
 
 use std::pin::pin;
 
