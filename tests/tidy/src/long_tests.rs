@@ -12,7 +12,6 @@ pub(crate) const END_TO_END: &[&str] = &[
     "cli::dev::a_terminal_cuts_one_region_off_at_a_time_and_heals_it",
     "cli::dev_run::faults::a_cut_lasts_until_the_heal_whatever_happens_to_its_node",
     "cli::dev_run::faults::orders_work_concurrently_and_while_the_test_keeps_writing",
-    "cli::mirror::a_file_is_compared_with_the_listing_where_changes_were_missed",
     "cli::undelete::the_most_refs_and_the_longest_urls_come_back",
     "damage::files_that_are_damaged_or_missing_everywhere_are_pushed_again",
     "engine_damage::a_damaged_leader_reports_it",
