@@ -20,6 +20,8 @@ pub struct ListFilter {
     /// Their statuses are from before this time.
     pub since_before: Option<UnixNanos>,
     pub since_after: Option<UnixNanos>,
+    /// Whether they have lost decisions. No state of the past has any.
+    pub conflicted: Option<bool>,
     /// The list has the artifacts as they were then, and the other parts apply to those states.
     pub as_of: Option<UnixNanos>,
 }
@@ -53,6 +55,7 @@ impl ListFilter {
             || self.text.is_some()
             || !self.search.is_empty()
             || self.has_any_for_since()
+            || self.conflicted.is_some()
     }
 
     /// The filter for all artifacts that have the same prefixes at the same time.

@@ -112,6 +112,7 @@ fn filters() -> impl Strategy<Value = ListFilter> {
             search: SearchText::new(search),
             since_before,
             since_after,
+            conflicted: None,
             as_of: None,
         },
     )

@@ -155,6 +155,10 @@ pub struct Projection {
     /// The refs that no longer count for `where`. Absent if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub removed_refs: Vec<RefName>,
+    /// The decisions that are lost and not settled yet: at most 8, the latest first. Absent if there are none, and with `as_of`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(max_items = 8)]
+    pub lost: Vec<LostDecision>,
     /// The version of the artifact.
     pub committed_version: String,
     /// The time of the version.
@@ -175,6 +179,34 @@ pub struct Said {
     /// The name of the API token that first posted it. Absent if none was recorded, and for readers without an API token.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub author: Option<String>,
+}
+
+/// A status or a deletion that a node accepted, and that lost to a decision which was made without knowledge of it.
+///
+/// The next status or deletion that is accepted with knowledge of it settles the conflict. Post the winning status again to keep that, or
+/// post the lost one to bring it back.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct LostDecision {
+    /// The transition. Absent for a deletion.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub transition_id: Option<String>,
+    /// The status that it set. Absent for a deletion.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false, example = "approved")]
+    pub status: Option<String>,
+    /// Present, and `true`, if the decision was to delete the artifact.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub deleted: bool,
+    /// The name of the API token that first sent it. Absent if none was recorded, and for readers without an API token.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub author: Option<String>,
+    /// When it happened: the time that its writer gave, or else the time of its first acceptance.
+    #[schema(format = DateTime)]
+    pub occurred_at: String,
+    /// The time and the node of its first acceptance.
+    pub stamp: String,
 }
 
 /// Two writes that nodes accepted independently, and of which only one can count.
@@ -206,6 +238,10 @@ pub enum Conflict {
 pub struct Conflicts {
     /// Conflicts in the newest 10,000 transitions, and at most 16 transition ids that were used twice, the first that this node received.
     pub items: Vec<Conflict>,
+    /// The decisions that are lost and not settled yet: at most 8, the latest first. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(max_items = 8)]
+    pub lost: Vec<LostDecision>,
 }
 
 /// The reasons for the status and refs of an artifact.
@@ -219,6 +255,14 @@ pub struct Explanation {
     pub status: String,
     /// The transition that set the status.
     pub status_by: Said,
+    /// The decisions that are lost and not settled yet: at most 8, the latest first. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(max_items = 8)]
+    pub lost: Vec<LostDecision>,
+    /// The decisions that were lost until a later one settled the conflict: at most 8, the latest first. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(max_items = 8)]
+    pub settled: Vec<LostDecision>,
     /// Its title, from the visible transition that happened last and has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -352,6 +396,10 @@ pub struct Change {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schema(value_type = BTreeMap<String, AttributeValue>)]
     pub attributes: Attributes,
+    /// The decisions that are lost at that version: at most 8, the latest first. Absent if there are none, or if it was deleted.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(max_items = 8)]
+    pub lost: Vec<LostDecision>,
     /// If it was deleted, the version that it has since. It is ordered like any other.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]

@@ -192,6 +192,7 @@ fn encode(artifact: &ArtifactId, ArtifactState { as_of, token, winner, metadata 
         title: metadata.title.as_ref().map(ToString::to_string),
         url: metadata.url.as_ref().map(ToString::to_string),
         attributes: metadata.attributes_json(),
+        lost: Vec::new(),
         retired_version: winner.is_none().then(|| token.to_text()),
     };
     let json = serde_json::to_string(&change).expect("texts are JSON").into();

@@ -51,7 +51,7 @@ pub(super) async fn get_conflicts(
     if items.is_empty() && app.projections.cursor(&reader.caller.tenant, &artifact).await?.is_none() {
         return Err(ApiError::not_projected());
     }
-    Ok(cacheable_json(&Conflicts { items }))
+    Ok(cacheable_json(&Conflicts { items, lost: Vec::new() }))
 }
 
 parameters! {
@@ -86,7 +86,7 @@ pub(super) async fn list_conflicts(
     plane.index.read(&app.projections, &reader.caller.tenant, LIST_WAIT_MAX, |_| ()).await?;
     let read = || recent_conflicts(&app, &plane.index, &reader, since, Limit::or_default(limit));
     let items = app.requests.turns.run(&reader.caller, read).await??;
-    Ok(cacheable_json(&ConflictList { items }))
+    Ok(cacheable_json(&ConflictList { items, next: None }))
 }
 
 async fn recent_conflicts(
@@ -109,7 +109,7 @@ async fn recent_conflicts(
         }
         let conflicts = conflicts_of(app, reader, &artifact).await?;
         if !conflicts.is_empty() {
-            items.push(ArtifactConflicts { artifact_id: artifact.into(), conflicts });
+            items.push(ArtifactConflicts { artifact_id: artifact.into(), conflicts, lost: Vec::new(), deleted: false });
         }
         if items.len() == limit {
             break;

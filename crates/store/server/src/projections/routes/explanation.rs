@@ -62,6 +62,8 @@ pub(super) async fn get_explanation(
         committed_version: token.to_text(),
         status: status.to_string(),
         status_by: said(&by, &caller),
+        lost: Vec::new(),
+        settled: Vec::new(),
         title: explanation.title.as_ref().map(|(title, _)| title.to_string()),
         title_by: explanation.title.as_ref().map(|(_, by)| said(by, &caller)),
         url: explanation.url.as_ref().map(|(url, _)| url.to_string()),

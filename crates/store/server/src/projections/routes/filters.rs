@@ -119,6 +119,7 @@ impl Selected {
             search: SearchText::new(filters.search.as_deref()),
             since_before: filters.since_before,
             since_after: filters.since_after,
+            conflicted: None,
             as_of: as_of.map(|as_of| as_of.time),
         };
         Ok(Self { caller: reader.caller, filter: Arc::new(filter) })

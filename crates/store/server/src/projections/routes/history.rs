@@ -124,6 +124,7 @@ fn entry(Past { fact, status, repeats }: &Past, caller: &Caller) -> Option<Histo
         occurred_at,
         author,
         callback,
+        lost: false,
         amendments: amendments(fact, repeats, caller),
     })
 }

@@ -150,6 +150,7 @@ fn item(summary: &Summary) -> ProjectionSummary {
         transition_id: winner.transition.as_str().to_owned(),
         updated_at: updated_at(&token).to_owned(),
         committed_version: token,
+        lost: Vec::new(),
         occurred_at: None,
         produced_refs: None,
     }

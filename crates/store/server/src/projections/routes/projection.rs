@@ -107,6 +107,7 @@ fn body(artifact: ArtifactId, whole: Whole) -> v1::Projection {
         title: whole.metadata.title.map(String::from),
         url: whole.metadata.url.map(String::from),
         produced_refs: produced_refs(&whole.refs),
+        lost: Vec::new(),
         updated_at: updated_at(&token).to_owned(),
         committed_version: token,
     }

@@ -73,7 +73,7 @@ pub struct ClusterStatus {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct OldestRelease {
     /// Its version.
-    #[schema(example = "0.1.9")]
+    #[schema(example = "0.2.0")]
     pub version: String,
 }
 

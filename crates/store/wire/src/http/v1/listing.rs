@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::attributes::{AttributeValue, Attributes};
-use super::{ProducedRef, Projection, UnknownPast};
+use super::{LostDecision, ProducedRef, Projection, UnknownPast};
 
 /// An artifact in a list, usually without its refs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -17,7 +17,7 @@ pub struct ProjectionSummary {
     pub status: String,
     /// The group of the status, such as `accepted` for `Accepted (2024-03-01)`.
     pub group: String,
-    /// Since when it has this status: the earliest of the `since`, the `occurred_at` and the first acceptance of that transition.
+    /// Since when it has this status: the time of the first transition in a row that gave it, or the latest `since` that one of them has.
     #[schema(format = DateTime)]
     pub since: String,
     /// Its title, if it has one.
@@ -34,6 +34,10 @@ pub struct ProjectionSummary {
     pub attributes: Attributes,
     /// The transition that set the status.
     pub transition_id: String,
+    /// The decisions that are lost and not settled yet: at most 8, the latest first. Absent if there are none, and with `as_of`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(max_items = 8)]
+    pub lost: Vec<LostDecision>,
     /// The version of the artifact.
     pub committed_version: String,
     /// The time of the version.
@@ -63,6 +67,7 @@ impl ProjectionSummary {
             title: self.title,
             url: self.url,
             attributes: self.attributes,
+            lost: self.lost,
             committed_version: self.committed_version,
             updated_at: self.updated_at,
         })

@@ -3,8 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::Conflict;
 use super::states::{ActivityKind, ActivityState, LedgerState, MemberState};
+use super::{Conflict, LostDecision};
 use crate::typed_fields;
 
 /// A node, and how current its data is.
@@ -107,11 +107,15 @@ pub struct Activity {
     pub author: Option<String>,
 }
 
-/// The artifacts that have conflicts.
+/// A page of the artifacts that have conflicts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ConflictList {
-    /// The artifacts, the one with the newest conflict first.
+    /// The artifacts of this page, the one with the newest conflict first. A page can have fewer than `limit` items, or none, and still
+    /// have a next one.
     pub items: Vec<ArtifactConflicts>,
+    /// The start of the next page; `null` on the last page.
+    #[schema(required = true)]
+    pub next: Option<String>,
 }
 
 /// An artifact with its conflicts.
@@ -119,8 +123,15 @@ pub struct ConflictList {
 pub struct ArtifactConflicts {
     /// The artifact.
     pub artifact_id: String,
-    /// Its conflicts.
+    /// Its refs that were resolved twice, and its transition ids that were used twice. It is empty if there are only lost decisions.
     pub conflicts: Vec<Conflict>,
+    /// The decisions that are lost and not settled yet: at most 8, the latest first. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(max_items = 8)]
+    pub lost: Vec<LostDecision>,
+    /// Present, and `true`, if the artifact is deleted: the deletion has won over the decisions in `lost`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub deleted: bool,
 }
 
 /// Names that a list can be filtered by.

@@ -43,8 +43,7 @@ pub struct NewTransition {
     #[schema(value_type = BTreeMap<String, AttributeChange>)]
     pub attributes: Attributes,
     /// The pull requests and issues that this transition opens or resolves: at most 256. Leaving it out is the same as sending `[]`.
-    // An empty list is still written, because a member of 0.1.9 requires it.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(max_items = 256)]
     pub produced_refs: Vec<ProducedRef>,
     /// Refs of the artifact that no longer count for `where`, such as a reverted pull request. They stay in its `produced_refs`.
@@ -74,6 +73,10 @@ pub struct NewTransition {
     /// Lets other artifacts have a transition with the same id, as a limited token always does. An export sets it for such ids.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub id_per_artifact: bool,
+    /// Says that a person made this decision, so that it is reported as a conflict even with a decision of the same author. A post with
+    /// `If-Match` or `If-None-Match` counts as a person's without it. It is not part of the content that a retry must repeat.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub by_person: bool,
 }
 
 impl NewTransition {
@@ -103,6 +106,7 @@ impl NewTransition {
             since: None,
             exceed_limits: false,
             id_per_artifact: false,
+            by_person: false,
         }
     }
 
@@ -143,6 +147,12 @@ impl NewTransition {
         Self { since: Some(time.into()), ..self }
     }
 
+    /// Says that a person made this decision. Use it if several people share an API token, so that their conflicts are reported.
+    #[must_use]
+    pub fn by_person(self) -> Self {
+        Self { by_person: true, ..self }
+    }
+
     /// Whether it sets something of which the latest value wins. Otherwise it only resolves refs.
     #[must_use]
     pub fn has_values(&self) -> bool {
@@ -180,6 +190,7 @@ impl From<NewTransition> for Draft {
             restored_refs: post.restored_refs.into_iter().map(RefName::into_parts).collect(),
             limits: if post.exceed_limits { Limits::OfMergedState } else { Limits::Usual },
             is_id_per_artifact: post.id_per_artifact,
+            by_person: post.by_person,
         }
     }
 }
@@ -227,6 +238,9 @@ pub struct HistoryEntry {
     /// Present, and `true`, if it was posted without a status.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub callback: bool,
+    /// Present, and `true`, if it is a lost decision, or was one until the conflict was settled.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lost: bool,
     /// What was done to it later.
     #[serde(flatten)]
     pub amendments: Amendments,

@@ -66,10 +66,13 @@ pub struct LoggedWrite {
     /// Present, and `true`, if it is a transition that a deletion hides.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub hidden: bool,
-    /// Present, and `true`, if it has lost, as of this response: it is undone or hidden, or another transition gives the status. A transition
-    /// without a status has lost once others give all of its values, and a deletion once the artifact is back or deleted again.
+    /// Present, and `true`, if it no longer counts, as of this response: it is undone or hidden, or another transition gives the status. A
+    /// transition without a status is superseded once others give all of its values, and a deletion once the artifact is back or deleted again.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub superseded: bool,
+    /// Present, and `true`, if it is a lost decision, or was one until the conflict was settled.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lost: bool,
     /// What was done to it later.
     #[serde(flatten)]
     pub amendments: Amendments,

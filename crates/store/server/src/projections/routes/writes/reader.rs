@@ -62,6 +62,7 @@ impl Reader {
             url: metadata.url.map(String::from),
             hidden: *is_hidden,
             superseded: *is_superseded,
+            lost: false,
             amendments: amendments(fact, repeats, &self.caller),
         })
     }
