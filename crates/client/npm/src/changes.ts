@@ -253,9 +253,7 @@ async function resumeAnywhere(open: Open, all: readonly Endpoint[]): Promise<Ans
     try {
       return await open([...all.slice(first), ...all.slice(0, first)]);
     } catch (error) {
-      // A node that was rolled back to 0.1.9 cannot read it.
-      const isUnreadable = isProblem(error, "bad-request") && error.problem.field === "last-event-id";
-      if (!isUnreadable && !isProblem(error, "position-gone")) throw error;
+      if (!isProblem(error, "position-gone")) throw error;
     }
   }
   return "gone";

@@ -116,12 +116,7 @@ export class Plimsoll {
   ): Promise<Answer<Data<M, Path>>> {
     const verb = method.toUpperCase();
     const call = positioned(verb, path as string, prepared(given[0]), this.#position);
-    if (path === "/projections/transitions") {
-      const post = call.body as NewTransition | undefined;
-      checked(post?.attributes);
-      // During an upgrade, a member of 0.1.9 requires the field.
-      call.body = { ...post, produced_refs: post?.produced_refs ?? [] };
-    }
+    if (path === "/projections/transitions") checked((call.body as NewTransition | undefined)?.attributes);
     const { response, json } = await this.#nodes.send(
       verb,
       path as string,

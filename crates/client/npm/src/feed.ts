@@ -211,8 +211,6 @@ export class Feed implements FeedProgress {
     };
     const onPosition = (position: string): void => {
       this.#resumeAt = position;
-      // During an upgrade, positions begin to name the rights in the middle of a stream.
-      this.#rights ??= rightsOf(position);
     };
     while (!signal.aborted) {
       const options = {
@@ -271,7 +269,7 @@ export class Feed implements FeedProgress {
   }
 
   /** After any other gap the known rows stay while a node lags. These would be another tenant's, or forbidden. */
-  #noteRights(rights = this.#rights): void {
+  #noteRights(rights: string | undefined): void {
     const haveChanged = this.#rights !== undefined && rights !== this.#rights;
     this.#rights = rights;
     if (!haveChanged) return;

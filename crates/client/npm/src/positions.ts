@@ -15,7 +15,7 @@ export function isPortable(position: string | undefined): position is string {
   return position !== undefined && position.split("-").length > 3;
 }
 
-/** The digest of the tenant and the prefixes of the token that a position was read with. Nodes of 0.1.9 give none. */
+/** The digest of the tenant and the prefixes of the token that a position was read with. */
 export function rightsOf(position: string): string | undefined {
   return position.split(".")[1];
 }
@@ -34,8 +34,7 @@ export function positioned(method: string, path: string, call: Call, position: s
   const mayWait = !has("prefer") && !(path.endsWith("/cursor") && has("if-none-match"));
   return {
     ...call,
-    // The digests matter only to a feed, and a node that was rolled back to 0.1.9 would refuse them.
-    query: { position: position.split(".")[0], ...call.query },
+    query: { position, ...call.query },
     header: { ...call.header, ...(mayWait && { prefer: `wait=${WAIT_S}` }) },
   };
 }

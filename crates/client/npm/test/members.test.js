@@ -1,4 +1,4 @@
-// What members answer that lag, die, or were rolled back, each at a chosen moment.
+// What members answer that lag or die, each at a chosen moment.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -104,15 +104,12 @@ test("the list goes on with the next page if the node of the feed dies", async (
 });
 
 test("a portable position is a gap only if several members refuse it", async () => {
-  const [gone, unreadable] = [
-    () => problem(410, "position-gone"),
-    () => problem(400, "bad-request", { field: "last-event-id" }),
-  ];
+  const gone = () => problem(410, "position-gone");
   const options = { since: portable("1"), listed: false };
-  const [ready] = await take(1, client([gone, unreadable, new Feed(portable("2"))]).followChanges(options));
+  const [ready] = await take(1, client([gone, gone, new Feed(portable("2"))]).followChanges(options));
   assert.deepEqual(ready, { type: "ready", position: portable("2"), isResumed: true });
-  const rolledBack = client([unreadable, unreadable, unreadable, new Feed(plain("2"))]);
-  assert.deepEqual(types(await take(2, rolledBack.followChanges(options))), ["gap", "ready"]);
+  const restored = client([gone, gone, gone, new Feed(plain("2"))]);
+  assert.deepEqual(types(await take(2, restored.followChanges(options))), ["gap", "ready"]);
 });
 
 test("a follower goes back to a nearer node without a gap", async () => {
@@ -143,8 +140,6 @@ test("a read at a position is sent again until a member has it, and is no long p
   assert.deepEqual(asked.splice(0), [[portable("1"), null]]);
   await Promise.all([reader.get("/cluster"), plimsoll.cursor("a"), plimsoll.atLeast(plain("1")).cursor("a")]);
   assert.deepEqual(asked.splice(0), Array(3).fill([undefined, null]));
-  await plimsoll.atLeast(`${portable("1")}.0123abcd`).cursor("a");
-  assert.deepEqual(asked.splice(0), [[portable("1"), "wait=5"]]);
   answers.push(problem(504, "not-yet-replicated"));
   const waiting = plimsoll.get("/projection/cursor", { query: { artifact_id: "a", contains: "t" } });
   await assert.rejects(waiting, (error) => isProblem(error, "not-yet-replicated"));
