@@ -141,6 +141,11 @@ pub(crate) fn date(time: &str) -> Markup {
     html! { time.date datetime=(machine(time)) title=(words::exact(parse(time))) { (words::date(parse(time))) } }
 }
 
+/// A time of the API to the second.
+pub(crate) fn exact(time: &str) -> Markup {
+    html! { time.date datetime=(machine(time)) { (words::exact(parse(time))) } }
+}
+
 fn timestamp(stamp: &str) -> Option<Timestamp> {
     Timestamp::parse(stamp.get(..Timestamp::TEXT_BYTES)?).ok()
 }

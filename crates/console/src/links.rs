@@ -13,6 +13,7 @@ pub(crate) const COMPARE: &str = "/console/compare";
 pub(crate) const ARTIFACTS: &str = "/console/artifacts";
 pub(crate) const ARTIFACT: &str = "/console/artifact";
 pub(crate) const ACTIVITY: &str = "/console/activity";
+pub(crate) const CONFLICTS: &str = "/console/conflicts";
 pub(crate) const REPLICAS: &str = "/console/replicas";
 pub(crate) const DIRECTIVES: &str = "/console/directives";
 pub(crate) const DIRECTIVE: &str = "/console/directive";

@@ -11,6 +11,8 @@ mod cards;
 mod changes;
 pub(crate) mod cluster;
 pub(crate) mod comparison;
+pub(crate) mod conflicts;
+mod decisions;
 pub(crate) mod directive;
 pub(crate) mod environment;
 pub(crate) mod environments;

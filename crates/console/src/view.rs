@@ -9,8 +9,8 @@ use crate::context::Context;
 use crate::links::{self, Url};
 use crate::page::Page;
 use crate::pages::{
-    activity, artifact, artifacts, build, cluster, comparison, directive, environment, environments, home, package,
-    packages, replicas, tree, trunk, whereabouts,
+    activity, artifact, artifacts, build, cluster, comparison, conflicts, directive, environment, environments, home,
+    package, packages, replicas, tree, trunk, whereabouts,
 };
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -23,6 +23,7 @@ pub(crate) enum View {
     Artifacts,
     Artifact,
     Activity,
+    Conflicts,
     Replicas,
     Directives,
     Directive,
@@ -39,7 +40,7 @@ pub(crate) enum View {
 }
 
 impl View {
-    pub(crate) const ALL: [(&str, Self); 21] = [
+    pub(crate) const ALL: [(&str, Self); 22] = [
         (links::HOME, Self::Home),
         (links::WHERE, Self::Where),
         (links::ENVIRONMENTS, Self::Environments),
@@ -48,6 +49,7 @@ impl View {
         (links::ARTIFACTS, Self::Artifacts),
         (links::ARTIFACT, Self::Artifact),
         (links::ACTIVITY, Self::Activity),
+        (links::CONFLICTS, Self::Conflicts),
         (links::REPLICAS, Self::Replicas),
         (links::DIRECTIVES, Self::Directives),
         (links::DIRECTIVE, Self::Directive),
@@ -67,7 +69,7 @@ impl View {
     pub(crate) const fn section(self) -> &'static str {
         match self {
             Self::Home | Self::Where => "Where is my change?",
-            Self::Artifacts | Self::Artifact | Self::Replicas => "Artifacts",
+            Self::Artifacts | Self::Artifact | Self::Conflicts | Self::Replicas => "Artifacts",
             Self::Activity => "Activity",
             Self::Directives | Self::Directive | Self::Folder | Self::Revisions | Self::Revision => "Directives",
             Self::Packages | Self::Package => "Packages",
@@ -80,7 +82,7 @@ impl View {
     }
 
     pub(crate) const fn shows_artifacts(self) -> bool {
-        matches!(self, Self::Home | Self::Where | Self::Artifacts | Self::Artifact | Self::Activity)
+        matches!(self, Self::Home | Self::Where | Self::Artifacts | Self::Artifact | Self::Activity | Self::Conflicts)
     }
 
     pub(crate) const fn shows_ledger(self) -> bool {
@@ -89,6 +91,7 @@ impl View {
             Self::Artifacts
                 | Self::Artifact
                 | Self::Activity
+                | Self::Conflicts
                 | Self::Replicas
                 | Self::Cluster
                 | Self::SignIn
@@ -98,7 +101,7 @@ impl View {
 
     /// Whether it lists or counts artifacts, which other tasks may do for it.
     pub(crate) const fn lists_artifacts(self) -> bool {
-        matches!(self, Self::Home | Self::Where | Self::Artifacts)
+        matches!(self, Self::Home | Self::Where | Self::Artifacts | Self::Conflicts)
     }
 
     /// Whether it compares commits, which other threads do in a large history.
@@ -130,6 +133,7 @@ impl View {
             Self::Artifacts => artifacts::page(context).await,
             Self::Artifact => artifact::page(context, context.query.get("id").unwrap_or_default()).await,
             Self::Activity => activity::page(context).await,
+            Self::Conflicts => conflicts::page(context).await,
             Self::Replicas => replicas::page(context).await,
             Self::Directives => directive::first(context).await,
             Self::Directive => directive::current(context).await,

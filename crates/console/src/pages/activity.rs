@@ -170,6 +170,7 @@ fn row(context: &Context, selection: &Selection<'_>, write: &LoggedWrite) -> Mar
                     span.soft { " by " (parts::link(&Selection { author: Some(author), ..*selection }.address(), author)) }
                 }
                 @if write.hidden { " " span.pill.closed { "hidden by a deletion" } }
+                @if write.lost { (history::lost_note()) }
                 (amendments::notes(context, &write.amendments))
             }
         }

@@ -8,10 +8,11 @@ use maud::{Markup, html};
 use plimsoll_domain::changelog::ChangedRef;
 use plimsoll_domain::projection::REMOVED;
 use plimsoll_domain::timestamp::UnixNanos;
-use plimsoll_wire::http::v1::{Conflict, Conflicts, HistoryPage, LoggedWrite, Projection, Retirement, WritePage};
+use plimsoll_wire::http::v1::{Conflicts, HistoryPage, LoggedWrite, Projection, Retirement, WritePage};
 
+use super::decisions::{self, Decision};
 use super::history::{self, produced_ref};
-use super::{attributes, stays};
+use super::{attributes, conflicts, stays};
 use crate::api::Read;
 use crate::context::{Context, date};
 use crate::links::{self, Url};
@@ -47,9 +48,10 @@ pub(crate) async fn page(context: &Context, id: &str) -> Read<Page> {
     let url = artifact.url.as_deref().filter(|_| artifact.status != REMOVED);
     let main = html! {
         (head(id, artifact.title.as_deref(), url, &lead))
+        @if !artifact.lost.is_empty() { ol.rows { (open_conflict(context, &artifact).await?) } }
         (stays::picture(context, &latest))
         ol.rows {
-            @for conflict in conflicts.items.iter().take(CONFLICTS_MAX) { (conflict_row(context, conflict)) }
+            @for conflict in conflicts.items.iter().take(CONFLICTS_MAX) { (conflicts::details(context, conflict)) }
             @if conflicts.items.len() > CONFLICTS_MAX { li { p.fact { (words::count(conflicts.items.len(), "conflict")) " in total" } } }
             @if !artifact.attributes.is_empty() { (attributes::row(&artifact.attributes)) }
             @if !artifact.produced_refs.is_empty() { li #refs { h2.what { "Pull requests" } (refs(context, &artifact)) } }
@@ -64,6 +66,12 @@ pub(crate) async fn page(context: &Context, id: &str) -> Read<Page> {
         }
     };
     Ok(Page::new(artifact.title.as_deref().unwrap_or(id), main))
+}
+
+async fn open_conflict(context: &Context, artifact: &Projection) -> Read<Markup> {
+    let url = api_url(&artifact.artifact_id).path("/transitions");
+    let transition = history::find(context, url, &artifact.transition_id, HISTORY_ROWS).await?;
+    Ok(decisions::row_with_commands(context, artifact, Decision::winning(artifact, transition.as_ref())))
 }
 
 fn history_url(context: &Context, id: &str) -> Url {
@@ -130,14 +138,17 @@ async fn retired(context: &Context, retirement: &Retirement, history: &HistoryPa
     let mut remaining = history.items.iter().filter(|entry| entry.amendments.undone.is_none());
     let url = api_url(id).path("/transitions");
     let later = context.api.find::<HistoryPage>(url.clone().with("undone", true).with("limit", HISTORY_ROWS)).await?;
+    let conflicts = context.api.find::<Conflicts>(api_url(id).path("/conflicts")).await?;
+    let lost = conflicts.map(|conflicts| conflicts.lost).unwrap_or_default();
     let main = html! {
         (head(id, remaining.find_map(|entry| entry.title.as_deref()), None, &html! {
             "Deleted " (context.ago(retired_at)) (region(context, stamp))
             @if let Some(author) = author { " by " bdi { (author) } }
         }))
         ol.rows {
+            @if !lost.is_empty() { (decisions::row_of_deleted(context, retirement, &lost)) }
             @if !history.items.is_empty() && context.rights.repairable.covers(id) {
-                @let undelete = Command::new("artifacts undelete").argument(id);
+                @let undelete = Command::new("artifacts undelete").arguments(&[id]);
                 li #undelete { h2.what { "Bring it back" } p.fact.command { (parts::command(undelete.text(), "the command")) } }
             }
             @if let Some(later) = &later {
@@ -199,7 +210,7 @@ fn refs(context: &Context, artifact: &Projection) -> Markup {
 async fn history_rows(context: &Context, id: &str, page: &HistoryPage) -> Read<Markup> {
     let url = api_url(id).path("/transitions").with("retired", page.retirement.is_some());
     let is_first_page = context.query.get("page").is_none();
-    let deletions = if is_first_page { undone_deletions(context, id).await? } else { Vec::new() };
+    let deletions = if is_first_page { undone_and_lost_deletions(context, id).await? } else { Vec::new() };
     let rows = history::rows(context, url, page, &deletions).await?;
     Ok(html! {
         li #history {
@@ -216,55 +227,10 @@ async fn history_rows(context: &Context, id: &str, page: &HistoryPage) -> Read<M
 }
 
 /// A history has only transitions, so these come from the log.
-async fn undone_deletions(context: &Context, id: &str) -> Read<Vec<LoggedWrite>> {
+async fn undone_and_lost_deletions(context: &Context, id: &str) -> Read<Vec<LoggedWrite>> {
     let url = Url::new("/writes").with("artifact_id", id).with("deletions", true).with("order", "newest");
     match context.api.get::<WritePage>(url.with("limit", HISTORY_ROWS)).await {
         Err(problem) if problem.status == 401 => Ok(Vec::new()),
-        page => Ok(page?.items.into_iter().filter(|write| write.amendments.undone.is_some()).collect()),
-    }
-}
-
-fn conflict_row(context: &Context, conflict: &Conflict) -> Markup {
-    html! {
-        li {
-            h2.what.odd { (parts::icon("odd")) " Conflict" } " " (context.stamped(stamp_of(conflict)))
-            div.fact {
-                p { b { "It has " (kind_of(conflict)) } }
-                p { "Two nodes each accepted a write before they heard of the other. " (outcome(context, conflict)) }
-            }
-            @if let Conflict::ResolvedTwice { stands, stands_by, lost, lost_by } = conflict {
-                ol.lines {
-                    li { (context.stamped(&stands_by.stamp)) span.fact { (produced_ref(context, stands.into())) " counts" } }
-                    li { (context.stamped(&lost_by.stamp)) span.fact { (produced_ref(context, lost.into())) " was replaced. Close it if it is not needed." } }
-                }
-            }
-        }
-    }
-}
-
-/// The later stamp of a conflict.
-pub(super) fn stamp_of(conflict: &Conflict) -> &str {
-    match conflict {
-        Conflict::ResolvedTwice { stands_by, .. } => &stands_by.stamp,
-        Conflict::IdUsedTwice { lost_by, .. } => &lost_by.stamp,
-    }
-}
-
-pub(super) const fn kind_of(conflict: &Conflict) -> &'static str {
-    match conflict {
-        Conflict::ResolvedTwice { .. } => "two pull requests for the same change",
-        Conflict::IdUsedTwice { .. } => "two transitions with one id",
-    }
-}
-
-pub(super) fn outcome(context: &Context, conflict: &Conflict) -> Markup {
-    match conflict {
-        Conflict::ResolvedTwice { stands, lost, .. } => {
-            html! { (produced_ref(context, stands.into())) " came later, and replaces " (produced_ref(context, lost.into())) "." }
-        }
-        Conflict::IdUsedTwice { lost, .. } => html! {
-            "The later one with the id " code { (lost.transition_id) } " was dropped."
-            @if let Some(status) = &lost.status { " Its status was " q { bdi { (status) } } "." }
-        },
+        page => Ok(page?.items.into_iter().filter(|write| write.lost || write.amendments.undone.is_some()).collect()),
     }
 }

@@ -116,8 +116,8 @@ impl Listing {
             (named.links(selection))
             (options::warnings(&page.warnings))
             @if !groups.items.is_empty() { (groups::tiles(context, Some(selection), groups)) }
-            @if !groups.items.is_empty() || selection.offered.is_some() {
-                (values::fields(selection, names))
+            @if !groups.items.is_empty() || selection.offered.is_some() || selection.conflicted.is_some() {
+                (values::fields(context, selection, names))
                 (values::offers(selection, groups, values.as_ref()))
             }
             @if !page.items.is_empty() {
@@ -130,6 +130,9 @@ impl Listing {
                 (paging)
             } @else {
                 (nothing(context, selection, groups))
+            }
+            @if selection.conflicted == Some(true) {
+                p.after.soft { "Deleted artifacts, and conflicts of ids and refs, are among " a href=(links::CONFLICTS) { "all conflicts" } "." }
             }
         };
         Page::new("Artifacts", main)
@@ -174,6 +177,7 @@ fn form(selection: &Selection<'_>, groups: &Groups) -> Markup {
     let no_group = if chosen.is_none() && selection.filters_by_status() { "Chosen statuses" } else { "All statuses" };
     let hidden = [
         ("prefix", selection.prefix.map(str::to_owned)),
+        ("conflicted", selection.conflicted.map(|conflicted| conflicted.to_string())),
         ("order", selection.order.unless_default()),
         ("show", selection.show()),
         ("values", selection.offered.map(Field::parameter)),
@@ -231,7 +235,7 @@ fn nothing(context: &Context, selection: &Selection<'_>, groups: &Groups) -> Mar
             } @else {
                 p.lead {
                     @match selection.search {
-                        Some(text) if groups.items.is_empty() && !has_attribute_filter => {
+                        Some(text) if groups.items.is_empty() && !has_attribute_filter && selection.conflicted.is_none() => {
                             "No artifact has " q { bdi { (text) } } " in its title, id or attributes."
                         },
                         _ => "No artifact matches.",

@@ -22,7 +22,7 @@ const ATTRIBUTES_IN_ROW_MAX: usize = 6;
 /// The maximum number of older transitions to search for a previous value, or for statuses.
 const OLDER_MAX: usize = 1_000;
 
-/// The changes of one page, and the undone deletions among them. `url` is the address of the history in the API, without undone writes.
+/// The changes of one page, and the undone or lost deletions among them. `url` is the address of the history in the API, without undone writes.
 pub(super) async fn rows(context: &Context, url: Url, page: &HistoryPage, deletions: &[LoggedWrite]) -> Read<Markup> {
     let mut older = Vec::new();
     if let Some(next) = &page.next
@@ -36,15 +36,21 @@ pub(super) async fn rows(context: &Context, url: Url, page: &HistoryPage, deleti
     let mut changes: BTreeMap<&str, Change<'_>> = changes.into_iter().map(|change| (change.stamp, change)).collect();
     let mut rows = Vec::new();
     for entry in &page.items {
-        // An amended write has a row even if it changes nothing.
-        let is_amended = entry.amendments != Amendments::default();
-        if let Some(change) = changes.remove(entry.stamp.as_str()).or_else(|| is_amended.then(|| entry.into())) {
-            rows.push((change.happened_at, row(context, &change, &description(context, &change), &entry.amendments)));
+        // A lost decision has a row with its status, even if that repeats the one before. An amended write has one if it changes nothing.
+        let change = changes.remove(entry.stamp.as_str()).filter(|change| !entry.lost || change.status.is_some());
+        let is_marked = entry.lost || entry.amendments != Amendments::default();
+        if let Some(change) = change.or_else(|| is_marked.then(|| entry.into())) {
+            let note = html! { @if entry.lost { (lost_note()) } };
+            rows.push((
+                change.happened_at,
+                row(context, &change, &description(context, &change), &note, &entry.amendments),
+            ));
         }
     }
     for deletion in deletions {
         let change = change_of(deletion);
-        rows.push((change.happened_at, row(context, &change, &html! { "Deleted" }, &deletion.amendments)));
+        let note = html! { @if deletion.lost { (lost_note()) } };
+        rows.push((change.happened_at, row(context, &change, &html! { "Deleted" }, &note, &deletion.amendments)));
     }
     rows.sort_by_key(|(happened_at, _)| Reverse(*happened_at));
     let has_only_repeats = rows.is_empty() && !page.items.is_empty();
@@ -105,6 +111,18 @@ pub(super) async fn latest_statuses(context: &Context, url: Url, count: usize) -
     Ok(found)
 }
 
+/// A transition by its id. It is usually among the latest `count`.
+pub(super) async fn find(context: &Context, url: Url, id: &str, count: usize) -> Read<Option<HistoryEntry>> {
+    for limit in [count, OLDER_MAX] {
+        let Some(page) = context.api.find::<HistoryPage>(url.clone().with("limit", limit)).await? else { break };
+        let found = page.items.into_iter().find(|entry| entry.transition_id == id);
+        if found.is_some() || page.next.is_none() {
+            return Ok(found);
+        }
+    }
+    Ok(None)
+}
+
 /// The changes that set a status, or that linked, removed or restored a ref, the latest first.
 pub(super) fn statuses_and_links(entries: &[HistoryEntry]) -> Vec<Change<'_>> {
     let mut changes = changelog::changes(entries, None::<Change<'_>>);
@@ -121,7 +139,7 @@ pub(super) fn when(context: &Context, change: &Change<'_>) -> Markup {
     context.when(Some(&change.happened_at.to_text()), context.region_of(change.stamp))
 }
 
-fn row(context: &Context, change: &Change<'_>, content: &Markup, amended: &Amendments) -> Markup {
+fn row(context: &Context, change: &Change<'_>, content: &Markup, note: &Markup, amended: &Amendments) -> Markup {
     html! {
         li data-key=(change.stamp) {
             (when(context, change))
@@ -129,10 +147,16 @@ fn row(context: &Context, change: &Change<'_>, content: &Markup, amended: &Amend
                 (amendments::struck_if_undone(content, amended))
                 @if change.happened_at < change.posted_at { span.soft { " posted " (context.ago(&change.posted_at.to_text())) } }
                 (parts::author(change.author))
+                (note)
                 (amendments::notes(context, amended))
             }
         }
     }
+}
+
+/// Marks a lost decision, also after the conflict is settled.
+pub(super) fn lost_note() -> Markup {
+    html! { " " span.note { span.pill { "lost" } " to a decision that was made without knowledge of it" } }
 }
 
 pub(super) fn description(context: &Context, change: &Change<'_>) -> Markup {

@@ -5,9 +5,9 @@ use maud::{Markup, Render, html};
 use plimsoll_ledger_wire::http::v1::{
     Repository, RepositoryPage, RepositoryState, RolloutEnvironmentList, ValidationQueue, ValidationQueuePage,
 };
-use plimsoll_wire::http::v1::{ActivityKind, ActivityList, ActivityState, ConflictList, LedgerState};
+use plimsoll_wire::http::v1::{ActivityKind, ActivityList, ActivityState, LedgerState};
 
-use super::{artifact, artifacts, builds, cards, cluster, lately};
+use super::{artifacts, builds, cards, cluster, conflicts, lately};
 use crate::api::Read;
 use crate::context::Context;
 use crate::links::{self, Url};
@@ -18,10 +18,6 @@ use crate::regions::{self, Health};
 const CARDS_MAX: usize = 8;
 const RED_QUEUES_MAX: usize = 10;
 const FAILING_REPOSITORIES_MAX: usize = 10;
-const CONFLICTS_MAX: usize = 5;
-
-/// A conflict stays in the history, and a list that is never empty is not read.
-const CONFLICT_AGE_MS_MAX: u64 = 7 * 86_400_000;
 
 const ARTIFACT_COMMANDS: [(&str, &str); 2] = [("Documents", parts::FIRST_TRACK), ("Artifact", parts::FIRST_POST)];
 const LEDGER_COMMANDS: [(&str, &str); 2] = [("Directive", parts::FIRST_DIRECTIVE), ("Package", parts::FIRST_PUSH)];
@@ -134,10 +130,8 @@ async fn attention(context: &Context) -> Markup {
         Err(problem) => unknown.push(("Repositories", problem)),
     }
     rows.extend(cluster_troubles(context));
-    let recent =
-        Url::new("/conflicts").with("since", context.before(CONFLICT_AGE_MS_MAX)).with("limit", CONFLICTS_MAX + 1);
-    match context.api.get(recent).await {
-        Ok(list) => rows.extend(conflicts(context, &list)),
+    match conflicts::needing_attention(context).await {
+        Ok(conflicts) => rows.extend(conflicts),
         Err(problem) => unknown.push(("Conflicts", problem)),
     }
     html! {
@@ -246,22 +240,4 @@ async fn failing_repositories(context: &Context) -> Read<Vec<Markup>> {
         li data-key="repositories" { p.fact { (failing.len()) " repositories cannot be read. " code { "plimsoll repositories" } " lists them." } }
     };
     Ok(rows.chain((failing.len() > FAILING_REPOSITORIES_MAX).then_some(more)).collect())
-}
-
-fn conflicts(context: &Context, list: &ConflictList) -> Vec<Markup> {
-    let rows = list.items.iter().take(CONFLICTS_MAX).filter_map(|item| {
-        let conflict = item.conflicts.iter().max_by_key(|conflict| artifact::stamp_of(conflict))?;
-        Some(html! {
-            li {
-                span.what.odd { (parts::icon("odd")) " Conflict" } " "
-                (context.stamped(artifact::stamp_of(conflict)))
-                div.fact {
-                    p { a href=(links::artifact(&item.artifact_id)) { bdi { (item.artifact_id) } " has " (artifact::kind_of(conflict)) } }
-                    p { (artifact::outcome(context, conflict)) }
-                }
-            }
-        })
-    });
-    let more = html! { li data-key="conflicts" { p.fact { "There are more conflicts. " code { "GET /conflicts" } " lists them." } } };
-    rows.chain((list.items.len() > CONFLICTS_MAX).then_some(more)).collect()
 }

@@ -16,6 +16,8 @@ pub(super) struct Selection<'a> {
     pub(super) prefix: Option<&'a str>,
     pub(super) search: Option<&'a str>,
     pub(super) conditions: &'a [Condition<'a>],
+    /// Only artifacts that have a lost decision, or only those that have none.
+    pub(super) conflicted: Option<bool>,
     pub(super) order: Order<'a>,
     /// The names of the attributes that have a column.
     pub(super) columns: &'a [String],
@@ -175,6 +177,7 @@ impl<'a> Selection<'a> {
             prefix: query.get("prefix"),
             search: query.trimmed("search"),
             conditions,
+            conflicted: query.get("conflicted").and_then(|text| text.parse().ok()),
             order: query.get("order").and_then(Order::parse).unwrap_or_default(),
             columns,
             offered: query.get("values").and_then(Field::parse),
@@ -241,7 +244,7 @@ impl<'a> Selection<'a> {
     }
 
     pub(super) fn is_filtered(&self) -> bool {
-        self.prefix.or(self.search).is_some() || !self.conditions.is_empty()
+        self.prefix.or(self.search).is_some() || !self.conditions.is_empty() || self.conflicted.is_some()
     }
 
     pub(super) fn list_url(&self) -> Url {
@@ -279,9 +282,10 @@ impl<'a> Selection<'a> {
 
     fn filters(&self, url: Url, is_used: impl Fn(Condition<'_>) -> bool) -> Url {
         let conditions = self.conditions.iter().filter(|condition| is_used(**condition));
-        conditions.fold(url.with_some("prefix", self.prefix), |url, condition| {
-            url.with(condition.test.parameter(), condition.text)
-        })
+        conditions
+            .fold(url.with_some("prefix", self.prefix).with_some("conflicted", self.conflicted), |url, condition| {
+                url.with(condition.test.parameter(), condition.text)
+            })
     }
 }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use maud::{Markup, html};
 use plimsoll_domain::projection::REMOVED;
-use plimsoll_wire::http::v1::ProjectionSummary;
+use plimsoll_wire::http::v1::{LostDecision, ProjectionSummary};
 
 use super::selection::{Column, Order, Selection};
 use crate::context::Context;
@@ -85,13 +85,25 @@ fn row(context: &Context, selection: &Selection<'_>, item: &ProjectionSummary, l
                     @if let Some(json) = item.attributes.get(name) { (attributes::value(name, json, Extent::Brief, &narrowed)) }
                 }
             }
-            td.is { div { span { (status::chip(&item.status)) } (status::progress(&item.status)) } }
+            td.is { div { span { (status::chip(&item.status)) } (status::progress(&item.status)) } (lost(&item.lost)) }
             td.since {
                 @if let Some(longest) = longest { (parts::share(context.since(&item.since).as_secs(), longest.as_secs())) }
                 (context.lasting(&item.since))
             }
             td.source {
                 @if let Some(url) = url { a href=(url) aria-label={ "Open the document " (id) } title="Open the document" { (parts::icon("out")) } }
+            }
+        }
+    }
+}
+
+/// Names the latest lost decision.
+fn lost(decisions: &[LostDecision]) -> Markup {
+    html! {
+        @if let Some((latest, others)) = decisions.split_first() {
+            p.conflicted.odd {
+                (parts::icon("odd")) " Lost: " bdi { (latest.status.as_deref().unwrap_or("a deletion")) }
+                @if !others.is_empty() { ", and more" }
             }
         }
     }

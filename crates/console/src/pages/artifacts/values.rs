@@ -7,6 +7,7 @@ use super::groups::Groups;
 use super::options::Names;
 use super::selection::{Condition, Field, Selection, Test};
 use crate::api::{Api, Read};
+use crate::context::Context;
 use crate::pages::attributes::{self, Extent};
 use crate::{parts, words};
 
@@ -20,7 +21,7 @@ pub(super) async fn read(api: &Api, selection: &Selection<'_>) -> Read<Option<At
 }
 
 /// The fields to choose from: the status, and the attributes below the prefix and of the filters.
-pub(super) fn fields(selection: &Selection<'_>, names: &Names) -> Markup {
+pub(super) fn fields(context: &Context, selection: &Selection<'_>, names: &Names) -> Markup {
     let in_use = selection.conditions.iter().map(|condition| condition.field()).chain(selection.offered);
     let in_use = in_use.filter(|field| *field != Field::Status).map(name_of);
     let link = |field: Field<'_>| {
@@ -36,7 +37,23 @@ pub(super) fn fields(selection: &Selection<'_>, names: &Names) -> Markup {
         nav.options #fields aria-label="Fields to filter by" {
             span { "Filter by" }
             (link(Field::Status))
+            // Conflicts arise only between nodes.
+            @if !context.nodes.members.is_empty() || selection.conflicted.is_some() { (conflicted(selection)) }
             (names.offer(in_use.chain(selection.columns.iter().map(String::as_str)), |name| link(Field::Attribute(name))))
+        }
+    }
+}
+
+/// It has no values to offer, so one click sets the filter, and another removes it.
+fn conflicted(selection: &Selection<'_>) -> Markup {
+    let link = Selection { conflicted: selection.conflicted.is_none().then_some(true), ..*selection }.link();
+    html! {
+        " " @if let Some(is_conflicted) = selection.conflicted {
+            a.chosen href=(link) data-key="conflicted" title="Remove this filter" {
+                span.sr { "Remove the filter " } @if !is_conflicted { "not " } "conflicted" (parts::icon("broken"))
+            }
+        } @else {
+            a href=(link) data-key="conflicted" title="Show only artifacts with a lost decision" { "conflicted" (parts::icon("add")) }
         }
     }
 }

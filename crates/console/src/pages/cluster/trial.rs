@@ -4,18 +4,23 @@ mod stage;
 
 use maud::{Markup, html};
 use plimsoll_server::http::trial::{Choice, SAMPLE_ID, SAMPLE_TITLE, STATUSES, Side, Trial};
+use plimsoll_wire::http::v1::Projection;
 
-use self::stage::{Field, Merge, Stage, Write};
+use self::stage::{Field, Stage, Write};
 use crate::context::{self, Context};
 use crate::links::{self, Url};
+use crate::pages::artifact;
+use crate::pages::decisions::{self, Decision};
 use crate::{parts, words};
 
 const STEPS: [&str; 3] = ["Cut a region off", "Change the spec on each side", "Reconnect, and see the merge"];
 
-/// Nothing, unless the owner of the node offers a trial. It does not read through the API, so it is only for visitors with the scope `admin`.
+/// Nothing, unless the owner of the node offers a trial. It reads the other regions without the visitor's token, so it is only for visitors with the scope `admin`.
 pub(super) async fn panel(context: &Context) -> Markup {
     let Some(trial) = context.api.console.app.requests.trial.get() else { return html! {} };
     let sides = trial.sides().await;
+    let conflicted =
+        context.api.get::<Projection>(artifact::api_url(SAMPLE_ID)).await.ok().filter(|sample| !sample.lost.is_empty());
     html! {
         section.trial #trial {
             header {
@@ -24,7 +29,7 @@ pub(super) async fn panel(context: &Context) -> Markup {
                 p.soft.apart { "Only in " code { "plimsoll dev" } }
             }
             @match &sides {
-                Ok(sides) => (body(context, trial.as_ref(), sides)),
+                Ok(sides) => (body(context, trial.as_ref(), sides, conflicted.as_ref())),
                 Err(failed) => p.nothing { (words::sentence(&failed.reason)) },
             }
         }
@@ -35,16 +40,17 @@ fn sample_page() -> Url {
     Url::new(links::ARTIFACT).with("id", SAMPLE_ID)
 }
 
-fn body(context: &Context, trial: &dyn Trial, sides: &[Side]) -> Markup {
+/// `conflicted` is the sample spec at this node, if it has a lost decision.
+fn body(context: &Context, trial: &dyn Trial, sides: &[Side], conflicted: Option<&Projection>) -> Markup {
     let choices = trial.attributes();
     let mut fields = vec![Field::Status];
     fields.extend(choices.iter().map(|choice| Field::Attribute(choice.name)));
     let stage = Stage::of(context, sides, &fields, trial.before_cut().as_deref());
     let steps_done = match stage {
-        Stage::Connected => 0,
+        Stage::Connected if conflicted.is_none() => 0,
         Stage::Cut { .. } => 1,
         Stage::Disagreeing { .. } | Stage::Merging => 2,
-        Stage::Merged(_) => 3,
+        Stage::Connected | Stage::Merged(_) => 3,
     };
     let is_any_cut = sides.iter().any(|side| side.is_cut);
     html! {
@@ -56,7 +62,10 @@ fn body(context: &Context, trial: &dyn Trial, sides: &[Side]) -> Markup {
             }
         }
         ol.sides { @for side in sides { (card(context, side, choices, is_any_cut)) } }
-        (outcome(&stage, choices))
+        @match (&stage, conflicted) {
+            (Stage::Connected | Stage::Merged(_), Some(sample)) => (conflict(context, sample, sides)),
+            _ => (outcome(&stage, choices)),
+        }
     }
 }
 
@@ -133,35 +142,39 @@ fn outcome(stage: &Stage<'_>, choices: &[Choice]) -> Markup {
                 button.button name="reconnect" value=(region) { "Reconnect " (region) }
             },
             Stage::Merging => div.outcome { p { b { "The regions are merging." } " A change is on its way." } },
-            Stage::Merged(merges) => (merged(merges)),
+            Stage::Merged(kept) => (merged(kept)),
         }
     }
 }
 
-fn merged(merges: &[Merge<'_>]) -> Markup {
-    let contest = merges.iter().find_map(|merge| Some((&merge.winner, merge.loser.as_ref()?)));
+fn conflict(context: &Context, sample: &Projection, sides: &[Side]) -> Markup {
+    let transition =
+        sides.iter().flat_map(|side| &side.history).find(|entry| entry.transition_id == sample.transition_id);
+    let winner = Decision::winning(sample, transition);
+    let gap = sample.lost.first().zip(winner.time()).map(|(lost, won_at)| context::between(&lost.occurred_at, &won_at));
+    html! {
+        div.outcome.contest {
+            p {
+                b {
+                    "All regions agree: " bdi { (sample.status) } " won"
+                    @if let Some(gap) = gap { ", because it was set " (words::gap(gap)) " later" } "."
+                }
+                " The size of its side does not matter. Every region reports " a href=(sample_page()) { "the conflict" }
+                " until you settle it: press the status that should stay, in any region."
+            }
+            (decisions::cards(context, winner, &sample.lost))
+        }
+    }
+}
+
+fn merged(kept: &[Write<'_>]) -> Markup {
     html! {
         div.outcome {
             p {
-                @if let Some((winner, loser)) = contest {
-                    b {
-                        "All regions agree: " bdi { (winner.value) } " won, because it was set "
-                        (words::gap(context::between(&loser.time, &winner.time))) " later."
-                    }
-                    " The size of its side does not matter."
-                } @else {
-                    b { "All regions agree: the changes of both sides survived." }
-                }
-                @if merges.len() > 1 { " Each attribute is merged by itself." }
-                " All writes stay in " a href=(sample_page()) { "the history" } "."
+                b { "All regions agree: the changes of both sides are merged." }
+                " The status and each attribute keep their latest value. All writes stay in " a href=(sample_page()) { "the history" } "."
             }
-            ol {
-                @for merge in merges {
-                    @let (winner, loser) = (&merge.winner, &merge.loser);
-                    li { (when_and_what(winner)) " " b { @if loser.is_some() { "won" } @else { "kept" } } }
-                    @if let Some(loser) = loser { li { (when_and_what(loser)) " replaced" } }
-                }
-            }
+            ol.kept { @for write in kept { li { (when_and_what(write)) " " b { "kept" } } } }
         }
     }
 }

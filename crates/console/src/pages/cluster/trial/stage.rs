@@ -21,18 +21,17 @@ pub(super) struct Write<'a> {
     pub(super) time: String,
 }
 
-/// A field that was set during the cut. It has a loser if the other side gave it another value.
-pub(super) struct Merge<'a> {
-    pub(super) winner: Write<'a>,
-    pub(super) loser: Option<Write<'a>>,
-}
-
 pub(super) enum Stage<'a> {
     Connected,
-    Cut { region: &'a str },
-    Disagreeing { region: &'a str },
+    Cut {
+        region: &'a str,
+    },
+    Disagreeing {
+        region: &'a str,
+    },
     Merging,
-    Merged(Vec<Merge<'a>>),
+    /// Both sides wrote during the cut. It has the latest write of each field that was set.
+    Merged(Vec<Write<'a>>),
 }
 
 impl<'a> Stage<'a> {
@@ -64,18 +63,9 @@ impl<'a> Stage<'a> {
         let start = history.iter().position(|entry| Some(entry.transition_id.as_str()) == before_cut);
         // The oldest is the status that the spec began with.
         let during_cut = &history[..start.unwrap_or(history.len().saturating_sub(1))];
-        let is_of_cut_side = |write: &Write<'_>| write.region == was_cut.region;
-        let merge = |field: &Field| {
-            let mut writes = field.writes(context, during_cut);
-            let winner = writes.next()?;
-            let rival = writes.find(|write| is_of_cut_side(write) != is_of_cut_side(&winner));
-            Some(Merge { loser: rival.filter(|rival| rival.value != winner.value), winner })
-        };
-        let merges: Vec<Merge<'a>> = fields.iter().filter_map(merge).collect();
-        let has_each_won =
-            merges.windows(2).any(|pair| is_of_cut_side(&pair[0].winner) != is_of_cut_side(&pair[1].winner));
-        if has_each_won || merges.iter().any(|merge| merge.loser.is_some()) {
-            Self::Merged(merges)
+        let is_of_cut_side = |entry: &HistoryEntry| context.region_of(&entry.stamp) == Some(&was_cut.region);
+        if during_cut.iter().any(is_of_cut_side) && !during_cut.iter().all(is_of_cut_side) {
+            Self::Merged(fields.iter().filter_map(|field| field.writes(context, during_cut).next()).collect())
         } else {
             Self::Connected
         }
