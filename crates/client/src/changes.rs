@@ -197,7 +197,7 @@ impl Changes {
         self.feed.owner.map(|owner| self.client.shared().pool.url(owner).as_ref())
     }
 
-    /// The id of the cluster that is followed; `None` until a node has sent a position, and at a node that still runs 0.1.9.
+    /// The id of the cluster that is followed; `None` until a node has sent a position.
     #[must_use]
     pub fn cluster_id(&self) -> Option<&str> {
         self.cluster_id.as_deref()
@@ -301,7 +301,7 @@ impl Changes {
         match self.advance().await {
             Ok(Some(News::Change(event))) => {
                 self.outage = None;
-                self.held = Some(event).filter(|event| self.versions.note(&event.change));
+                self.held = Some(*event).filter(|event| self.versions.note(&event.change));
                 Ok(())
             }
             Ok(Some(News::Moved(cause))) => {
@@ -433,7 +433,7 @@ impl Changes {
                 self.feed.found(at, position.clone());
                 let event = change.map(|change| ChangeEvent { position, change });
                 if moved.is_none() {
-                    return Ok(event.map(News::Change));
+                    return Ok(event.map(Box::new).map(News::Change));
                 }
                 self.versions = RecentVersions::default();
                 self.held = event;
@@ -532,7 +532,7 @@ fn complete_until(heartbeat: &FeedHeartbeat) -> Option<UnixNanos> {
 
 /// What a step brings.
 enum News {
-    Change(ChangeEvent),
+    Change(Box<ChangeEvent>),
     /// The feed is followed at another node than before.
     Moved(Cause),
 }

@@ -139,6 +139,8 @@ pub enum ListCondition {
     ExceptAttribute(String, String),
     /// The attribute with this name is absent, or is an empty list.
     WithoutAttribute(String),
+    /// It has a lost decision that is not settled yet. With `false`, it has none.
+    Conflicted(bool),
 }
 
 impl ListCondition {
@@ -151,6 +153,7 @@ impl ListCondition {
             Self::AnyAttribute(name, value) => ("any_attribute", attribute_filter(name, value)?),
             Self::ExceptAttribute(name, value) => ("except_attribute", attribute_filter(name, value)?),
             Self::WithoutAttribute(name) => ("without_attribute", name.clone()),
+            Self::Conflicted(is_conflicted) => ("conflicted", is_conflicted.to_string()),
         })
     }
 }
@@ -196,7 +199,7 @@ impl Client {
         self.call_json(&self.positioned(query.page_call(page)?)).await
     }
 
-    /// The same, where most items also have their refs. Read the others with [`Client::projection`]. Nodes before 0.2.0 list no refs.
+    /// The same, where most items also have their refs. Read the others with [`Client::projection`].
     ///
     /// # Errors
     /// The request was rejected, or the retries are exhausted.

@@ -80,8 +80,8 @@ impl Client {
         }
         match &options.precondition {
             Precondition::Always => {}
-            Precondition::Token(token) => {
-                let value = header_value("the token", &format!("\"{token}\"")).map_err(Error::unsent)?;
+            Precondition::Token(version) => {
+                let value = header_value("the version", &format!("\"{version}\"")).map_err(Error::unsent)?;
                 call.headers.insert(IF_MATCH, value);
                 call.repeat = Repeat::IdempotentHere;
             }

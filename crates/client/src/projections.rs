@@ -6,8 +6,8 @@ use futures_util::future::join_all;
 use http::header::{IF_MATCH, IF_NONE_MATCH};
 use http::{Method, StatusCode};
 use plimsoll_wire::http::v1::{
-    Conflicts, Cursor, CursorsAnswer, CursorsRequest, DeleteRequest, Deletions, Explanation, Health, HistoryPage,
-    Projection, Readiness, RetirementPage, UndeleteRequest, Undeleted,
+    ConflictList, Conflicts, Cursor, CursorsAnswer, CursorsRequest, DeleteRequest, Deletions, Explanation, Health,
+    HistoryPage, Projection, Readiness, RetirementPage, UndeleteRequest, Undeleted,
 };
 use plimsoll_wire::problem::{Kind, Problem};
 
@@ -88,12 +88,12 @@ impl Client {
     pub async fn cursor(&self, artifact_id: &str, query: &CursorQuery) -> Result<CursorState, Error> {
         let mut call = match (&query.contains, self.demand(artifact_id)?) {
             (None, Some(demand)) if query.wait.is_zero() || query.if_none_match.is_none() => demand,
-            // A node waits either for a transition or for the token to change.
+            // A node waits either for a transition or for the version to change.
             (None, demand) => Call { demand: demand.map(Box::new), ..cursor_call(artifact_id, None, query.wait)? },
             (contains, _) => cursor_call(artifact_id, contains.as_deref(), query.wait)?,
         };
-        if let Some(token) = &query.if_none_match {
-            let value = header_value("the token", &format!("\"{token}\"")).map_err(Error::unsent)?;
+        if let Some(version) = &query.if_none_match {
+            let value = header_value("the version", &format!("\"{version}\"")).map_err(Error::unsent)?;
             call.headers.insert(IF_NONE_MATCH, value);
         }
         let answer = self.call(&self.positioned(call)).await?;
@@ -165,12 +165,23 @@ impl Client {
     }
 
     /// Lists the conflicts of an artifact: writes that two nodes accepted independently, and of which only one can
-    /// count.
+    /// count. It also answers for a deleted artifact that has a lost decision.
     ///
     /// # Errors
     /// As of [`Client::projection`].
     pub async fn conflicts(&self, artifact_id: &str) -> Result<Conflicts, Error> {
         self.call_json(&self.about(artifact_id, "/conflicts")?).await
+    }
+
+    /// A page of the artifacts that have conflicts. It includes deleted artifacts with a lost decision, which no other list has. A page
+    /// can be empty and still have a next one.
+    ///
+    /// # Errors
+    /// The request was rejected, or the retries are exhausted.
+    pub async fn list_conflicts(&self, page: &PageQuery) -> Result<ConflictList, Error> {
+        let mut path = "/conflicts".to_owned();
+        page.push_to(&mut path);
+        self.call_json(&Call { answer_bytes_max: PAGE_BYTES_MAX, ..Call::get(path) }).await
     }
 
     pub(crate) fn about(&self, artifact_id: &str, what: &str) -> Result<Call, Error> {
@@ -226,8 +237,8 @@ impl Client {
             call.headers.insert(IF_NONE_MATCH, http::HeaderValue::from_static("*"));
             call.repeat = Repeat::IdempotentHere;
         }
-        if let Precondition::Token(token) = precondition {
-            let value = header_value("the token", &format!("\"{token}\"")).map_err(Error::unsent)?;
+        if let Precondition::Token(version) = precondition {
+            let value = header_value("the version", &format!("\"{version}\"")).map_err(Error::unsent)?;
             call.headers.insert(IF_MATCH, value);
             call.repeat = Repeat::IdempotentHere;
         }
