@@ -53,12 +53,7 @@ pub(super) fn fail_if_stale(freshness: Option<Freshness>, result: &str, printer:
 
 /// Whether changes were missed.
 pub(super) fn has_gap(error: &Error) -> bool {
-    // A node that was rolled back to an earlier release may not be able to read the position.
-    let is_unreadable = error.problem().is_some_and(|problem| {
-        problem.known_kind() == Some(Kind::BadRequest)
-            && matches!(problem.field.as_deref(), Some("last-event-id" | "position"))
-    });
-    is_unreadable || error.kind() == Some(Kind::PositionGone) || matches!(error.cause(), Cause::FeedMoved { .. })
+    error.kind() == Some(Kind::PositionGone) || matches!(error.cause(), Cause::FeedMoved { .. })
 }
 
 /// Reads the change feed for a long-running command, and reports each change of its state once.

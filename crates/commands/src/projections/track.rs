@@ -333,16 +333,11 @@ impl<'a> Run<'a> {
             all.marks.extend(marks);
             all.copies.extend(copies);
         }
-        let mut waiting = BTreeSet::new();
         if !self.arguments.dry_run {
-            waiting = self.store.post_refs(&all.marks, &all.copies).await?;
+            self.store.post_refs(&all.marks, &all.copies).await?;
         }
         for copy in &all.copies {
-            if waiting.contains(&copy.transition.id) {
-                self.report.waiting_ref(copy);
-            } else {
-                self.report.moved_ref(copy);
-            }
+            self.report.moved_ref(copy);
         }
         for mark in &all.marks {
             self.report.moved_mark(mark);

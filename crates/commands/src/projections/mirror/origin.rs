@@ -1,8 +1,7 @@
 //! Where the rows of a file come from, and whether a node may update them.
 //!
 //! The mirror clears the rows that its source lacks, and copies of the file take that over. So a wrong token or URL is refused before any
-//! row changes. The file records its tenant and its cluster. Where the file or the node is of release 0.1 and names neither, other evidence
-//! decides.
+//! row changes. The file records its tenant and its cluster. A file of release 0.1 names neither, so other evidence decides.
 
 use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{Changes, ChangesQuery, Client, ListQuery, PageQuery};
@@ -97,7 +96,7 @@ impl Candidate<'_> {
                 format!("statuses outside the prefixes that the token can read, such as that of {outside:?}");
             return Err(refusal(database, &statuses));
         }
-        let knows_cluster = has_history || (origin.cluster_id.is_some() && self.changes.cluster_id().is_some());
+        let knows_cluster = has_history || origin.cluster_id.is_some();
         let needs_evidence = origin.access.is_none() || !knows_cluster;
         if needs_evidence && !self.shares_a_version(database).await? {
             if !knows_cluster {

@@ -207,17 +207,6 @@ impl<'a> Report<'a> {
         self.printer.remark_or(&value, || format!("{}: gets {name} from its former name", transition.artifact));
     }
 
-    pub(super) fn waiting_ref(&mut self, RefTransition { transition, key, .. }: &RefTransition) {
-        let (artifact, repository) = (&transition.artifact, key.target_repo.as_str());
-        let value = json!({
-            "kind": "waiting_ref", "artifact_id": artifact, "target_repo": repository,
-            "idempotency_key": key.idempotency_key.as_str(),
-        });
-        self.printer.remark_or(&value, || {
-            format!("{artifact}: gets a ref in {repository} from its former name in the first run after all nodes are upgraded")
-        });
-    }
-
     pub(super) fn moved_mark(&mut self, MarkTransition { artifact, id, key, mark, .. }: &MarkTransition) {
         let mark = match mark {
             RefMark::Removed => "removed",

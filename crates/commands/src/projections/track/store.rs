@@ -20,7 +20,6 @@ use super::report::Progress;
 use crate::failure::Failure;
 use crate::printer::pagination::all_items;
 use crate::projections::history::happened_at;
-use crate::projections::post::needs_status;
 
 /// Few enough for progress to show, and enough to hide the round trips.
 const BATCH_LINES: usize = 2_000;
@@ -161,17 +160,13 @@ impl Store<'_> {
         Ok(results.iter().map(|result| result.status == 201).collect())
     }
 
-    /// Returns the ids of the copies that have to wait until all nodes are upgraded.
     pub(super) async fn post_refs(
         &mut self,
         marks: &[MarkTransition],
         copies: &[RefTransition],
-    ) -> Result<BTreeSet<String>, Failure> {
+    ) -> Result<(), Failure> {
         let bodies: Vec<_> = marks.iter().map(with_mark).chain(copies.iter().map(with_ref)).collect();
-        let results = self.post_batches("refs", &bodies).await?;
-        let refused =
-            bodies.into_iter().zip(results).filter(|(_, result)| matches!(result.body, BatchBody::Problem(_)));
-        Ok(refused.map(|(body, _)| body.transition_id).collect())
+        self.post_batches("refs", &bodies).await.map(drop)
     }
 
     /// Posts all but the transitions that would take their artifacts beyond a limit. Returns those by id, each with the node's reason.
@@ -188,8 +183,8 @@ impl Store<'_> {
         Ok(transitions.iter().zip(results).filter_map(refusal).collect())
     }
 
-    /// Stops at the first refusal, unless that only says that an artifact has no room for attributes, or that a ref has to wait for an
-    /// upgrade. `what` names the content of the transitions.
+    /// Stops at the first refusal, unless that only says that an artifact has no room for attributes. `what` names the content of the
+    /// transitions.
     async fn post_batches(&mut self, what: &str, transitions: &[NewTransition]) -> Result<Vec<BatchLine>, Failure> {
         self.progress.begin("posting", transitions.len());
         let mut all_results = Vec::with_capacity(transitions.len());
@@ -203,7 +198,6 @@ impl Store<'_> {
             for (transition, result) in batch.iter().zip(results) {
                 if let BatchBody::Problem(problem) = &result.body
                     && !is_artifact_full(problem)
-                    && (transition.produced_refs.is_empty() || !needs_status(problem))
                 {
                     return Err(refusal(&format!("the {what} of {:?}", transition.artifact_id), problem.clone()));
                 }

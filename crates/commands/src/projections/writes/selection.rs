@@ -95,9 +95,9 @@ impl Selection {
         (self.except_after.is_some() && self.author.is_some()).then(|| Self { except_after: None, ..self.clone() })
     }
 
-    /// The same without the writes that some nodes accept after a time. A node of an earlier release names none, and then all count.
+    /// The same without the writes that some nodes accept after a time.
     pub(super) fn except_after(&self, time: UnixNanos, nodes: &[String]) -> Self {
-        if nodes.is_empty() || self.until.is_some_and(|until| until <= time) {
+        if self.until.is_some_and(|until| until <= time) {
             return self.up_to(time);
         }
         let except = ExceptAfter { time, nodes: nodes.iter().filter_map(|node| node.parse().ok()).collect() };
