@@ -180,7 +180,6 @@ fn read_frame(frame: &[u8]) {
     reads_back(frame, management::Tokens::decode, management::Tokens::encode);
     reads_back(frame, management::InitRequest::decode, Frame::encode);
     reads_back(frame, management::InitPromise::decode, Frame::encode);
-    reads_back(frame, peer::decode_standing, |standing| peer::encode_standing(*standing));
     reads_back(frame, peer::decode_ask_held, |keys| peer::encode_ask_held(keys));
     reads_back(frame, peer::decode_ask_covered, |facts| peer::encode_ask_covered(facts));
     reads_back(frame, peer::decode_held, |held| peer::encode_held(held));

@@ -189,7 +189,6 @@ impl Context {
         Greeting {
             hello: self.hello(),
             identity: Arc::clone(&self.identity),
-            horizon: self.projections.horizon(),
             calls_seed,
             is_pinged: false,
             has_outvoted: self.refusals.has_outvoted_all() && !self.lifecycle.has_left(),

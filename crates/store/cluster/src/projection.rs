@@ -17,7 +17,6 @@ mod feed_queue;
 mod first_copy;
 pub(crate) mod following;
 pub(crate) mod freshness;
-pub(crate) mod horizon;
 pub(crate) mod joining;
 pub(crate) mod promises;
 pub mod read_repair;

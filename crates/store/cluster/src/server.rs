@@ -27,7 +27,7 @@ use crate::net::endpoint::Endpoint;
 use crate::net::link::{Body, REQUEST_WINDOW, whole};
 use crate::net::request::{GREETING_TIME_MAX, Refused, empty_response};
 use crate::net::transport::{Listener, Stream};
-use crate::projection::{feed_out, horizon};
+use crate::projection::feed_out;
 
 /// Connections at a time; more wait to be accepted.
 const CONNECTIONS_MAX: usize = 1_024;
@@ -186,7 +186,6 @@ async fn route(
         Endpoint::Held => facts::held(context, body).await,
         Endpoint::Covered => facts::covered(context, body).await,
         Endpoint::Compaction => facts::compact(context, peer, body).await,
-        Endpoint::Horizon => Ok(whole(horizon::answer(context.projections.horizon()))),
 
         Endpoint::Ledger
         | Endpoint::LedgerTo(_)

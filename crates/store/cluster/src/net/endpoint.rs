@@ -55,8 +55,6 @@ pub enum Endpoint {
     Covered,
     /// Starts a compaction of the node's files, or asks for its state.
     Compaction,
-    /// Asks for the purge horizon. Only members with protocol 23 send it.
-    Horizon,
     /// An RPC of the ledger.
     Ledger,
     /// An RPC of the ledger that the node is to relay to this target.
@@ -100,7 +98,6 @@ const NAMES: &[(Endpoint, &str)] = &[
     (Endpoint::Held, "held"),
     (Endpoint::Covered, "covered"),
     (Endpoint::Compaction, "compaction"),
-    (Endpoint::Horizon, "horizon"),
     (Endpoint::Ledger, "ledger"),
     (Endpoint::Echo, "echo"),
     (Endpoint::Blob, "blob"),

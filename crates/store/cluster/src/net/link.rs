@@ -16,7 +16,6 @@ use http_body_util::{BodyExt as _, Full, StreamBody};
 use hyper::body::{Frame, Incoming};
 use hyper::client::conn::http2::{self, SendRequest};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
-use plimsoll_domain::projection::Horizon;
 use plimsoll_wire::peer::v1::{Hello, Welcome, decode_welcome, encode_hello};
 use plimsoll_wire::peer::{FRAME_BYTES_MAX, FrameError, Frames};
 use tokio::sync::mpsc::{self, Sender};
@@ -31,7 +30,6 @@ use crate::net::security::Dialer;
 use crate::net::tls::KeyMismatch;
 use crate::net::told::Told;
 use crate::net::transport::Stream;
-use crate::projection::horizon;
 
 /// The flow-control windows, which bound the memory for a slow reader.
 pub(crate) const STREAM_WINDOW: u32 = 1 << 20;
@@ -88,8 +86,6 @@ pub struct Link {
     /// Set to fail all pending requests.
     aborted: Arc<watch::Sender<bool>>,
     process: Process,
-    /// Sent with each request: see `projection::horizon`.
-    horizon: Horizon,
     /// Sent with `hello` and `roster`, and updated from their responses.
     identity: Arc<ClusterIdentity>,
     calls_seed: bool,
@@ -130,7 +126,6 @@ impl Process {
 pub(crate) struct Greeting {
     pub(crate) hello: Hello,
     pub(crate) identity: Arc<ClusterIdentity>,
-    pub(crate) horizon: Horizon,
     /// Whether the called node is one of this node's seeds.
     pub(crate) calls_seed: bool,
     /// Whether to send keep-alive pings. Connections with feeds have heartbeats instead.
@@ -180,7 +175,7 @@ impl Link {
         greeting: Greeting,
         time_max: Duration,
     ) -> Result<(Self, Hello), LinkError> {
-        let Greeting { hello, identity, horizon, calls_seed, is_pinged, has_outvoted } = greeting;
+        let Greeting { hello, identity, calls_seed, is_pinged, has_outvoted } = greeting;
         let mut http2 = http2::Builder::new(TokioExecutor::new());
         http2.initial_stream_window_size(STREAM_WINDOW).initial_connection_window_size(CONNECTION_WINDOW);
         http2.reset_stream_duration(LATE_FRAMES_IGNORED_FOR);
@@ -201,7 +196,6 @@ impl Link {
             failure,
             aborted: Arc::new(watch::Sender::new(false)),
             process: Process::default(),
-            horizon,
             identity,
             calls_seed,
             has_outvoted,
@@ -364,9 +358,6 @@ impl Link {
     /// Sends a request, and returns the body of the response once that begins. The body of the request may still be on its way.
     pub async fn send(&self, endpoint: Endpoint, body: Body) -> Result<Incoming, LinkError> {
         let mut request = Request::builder().method(Method::POST).uri(format!("http://peer{endpoint}"));
-        if let Some(value) = horizon::header_of(self.horizon) {
-            request = request.header(horizon::HEADER, value);
-        }
         let claim =
             endpoint.carries_cluster_id().then(|| Claim { calls_seed: self.calls_seed, ..self.identity.claim() });
         if let Some(claim) = claim {
@@ -387,7 +378,6 @@ impl Link {
         }
         match answer.status() {
             StatusCode::OK => Ok(answer.into_body()),
-            StatusCode::PRECONDITION_FAILED => Err(LinkError::OtherHorizon),
             status => Err(LinkError::Status(status)),
         }
     }

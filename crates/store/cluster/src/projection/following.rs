@@ -61,7 +61,7 @@ pub(crate) async fn run(context: &Context, link: &Link, node: NodeId) -> LinkErr
                     endings = if began.elapsed() >= STABLE_AFTER { 1 } else { endings + 1 };
                     sleep(ENDED_PAUSE).await;
                 }
-                FeedEnd::Link(error) if !matches!(error, LinkError::OtherHorizon) => return error,
+                FeedEnd::Link(error) => return error,
                 end => {
                     if began.elapsed() >= STABLE_AFTER {
                         back_off.reset();

@@ -1,15 +1,9 @@
 //! Members with different releases.
 
-use plimsoll_domain::projection::{Fingerprint, Horizon};
-use plimsoll_storage::engine::{Batch, Engine as _, Table};
-use plimsoll_wire::peer::v1::decode_standing;
 use plimsoll_wire::peer::{NEWEST, OLDEST};
-use plimsoll_wire::record::v1::{StoredHorizon, encode_horizon};
 use tokio::time::sleep;
 
 use super::*;
-use crate::net::endpoint::Endpoint;
-use crate::projection::horizon;
 
 const PREVIOUS: Versions = Versions { oldest: 4, newest: OLDEST };
 const TOO_OLD: Versions = Versions { oldest: 4, newest: OLDEST - 1 };
@@ -56,31 +50,6 @@ async fn a_node_that_is_too_old_is_refused_and_holds_nothing_back() {
     assert!(members[0].cluster.members()[1].trouble.as_ref().unwrap().contains("upgrade it"));
     old.stop().await;
     members.push(net.start(third(SPOKEN, 5)).await);
-    converged(&members, 1).await;
-    stop_all(members).await;
-}
-
-/// The previous release follows no feed without this answer, and refuses requests for facts without this header.
-#[tokio::test(start_paused = true)]
-async fn a_node_tells_its_stored_horizon() {
-    let (net, engine) = (Net::default(), Memory::new());
-    let first = || Spec { engine: engine.clone(), ..Spec::new(1, "eu") };
-    net.start(first()).await.stop().await;
-    let reached = Horizon { until: UnixNanos::new(1_000), facts: Fingerprint { sum: 7, count: 9 } };
-    let mut batch = Batch::default();
-    let stored = StoredHorizon { reached, is_forgetting: false, promised: None };
-    batch.put(Table::Meta, b"horizon".to_vec(), encode_horizon(stored));
-    engine.commit(batch).unwrap();
-
-    let members = vec![net.start(first()).await, net.start(Spec::new(2, "us")).await];
-    until_all_connected(&members).await;
-    let link = members[1].cluster.context.roster.link(members[0].cluster.node()).unwrap();
-    let answer = link.ask_for(Endpoint::Horizon, Vec::new(), Duration::from_secs(1), decode_standing).await;
-    assert_eq!(answer.unwrap().horizon, Some(reached));
-    let header = |member: &Member| horizon::header_of(member.cluster.context.greeting(false).horizon);
-    assert_eq!(header(&members[0]).as_deref(), Some("1000/9/00000000000000000000000000000007"));
-    assert_eq!(header(&members[1]), None);
-    members[0].post("spec", "t-1").await;
     converged(&members, 1).await;
     stop_all(members).await;
 }

@@ -1,7 +1,5 @@
-//! The horizon: the last purge that the members agreed on under release 0.1.2 or earlier. It never changes any more, but members with
-//! protocol 23 still compare it.
+//! The horizon: the last purge that the members agreed on under release 0.1.2 or earlier. A store may still have to finish it.
 
-use plimsoll_domain::projection::Horizon;
 use plimsoll_wire::record::v1::{self, StoredHorizon};
 
 use crate::engine::{Direction, KeyRange, Table};
@@ -14,10 +12,6 @@ use crate::projection::projections::Projections;
 const ROWS_MAX: usize = 1_024;
 
 impl Projections {
-    pub const fn horizon(&self) -> Horizon {
-        self.horizon
-    }
-
     /// Finishes an agreed purge that an earlier release has begun. Call it before facts are sent to peers.
     ///
     /// # Errors

@@ -236,7 +236,8 @@ async fn a_purge_begun_by_an_earlier_version_is_finished() {
     engine.commit(batch).unwrap();
     let store = Fixture::on(Arc::new(engine.clone()));
     store.projections.finish_agreed_purge().await.unwrap();
-    assert_eq!((store.facts_here(), store.projections.horizon()), (8, reached));
+    let finished = layout::read_meta(&engine, layout::HORIZON, v1::decode_horizon).unwrap();
+    assert_eq!((store.facts_here(), finished.reached, finished.is_forgetting), (8, reached, false));
     store.projections.finish_agreed_purge().await.unwrap();
     store.close();
     let rows = engine.scan(Table::Meta, KeyRange::prefix(layout::FORGET_PREFIX), crate::engine::Direction::Forward);

@@ -1,4 +1,4 @@
-//! The frames of the protocol, versions 1 to 5.
+//! The frames with which members meet, follow each other's feeds, and compare their facts.
 //!
 //! A connection begins with [`Hello`], answered by [`Welcome`]. After it the caller may [`Follow`] the other's feed: [`Downstream`]
 //! frames come back, [`Upstream`] frames go out on the same stream. Everything else is one question and one answer.
@@ -6,7 +6,6 @@
 mod condition;
 mod feed;
 mod held;
-mod horizon;
 mod member;
 mod questions;
 mod recent;
@@ -20,7 +19,6 @@ use super::{FrameError, NEWEST};
 pub use condition::*;
 pub use feed::*;
 pub use held::*;
-pub use horizon::*;
 pub use member::*;
 pub use questions::*;
 pub use recent::Recent;

@@ -32,11 +32,6 @@ pub enum LinkError {
     Declined(#[from] Declined),
     #[error("it answered with status {0}")]
     Status(StatusCode),
-    /// See `projection::horizon`.
-    #[error(
-        "it exchanges no data with this node until it is upgraded, because the two have not purged the same deleted artifacts"
-    )]
-    OtherHorizon,
     #[error("cannot read the store: {0}")]
     Read(#[from] ReadError),
     #[error("cannot write to the store: {0}")]
