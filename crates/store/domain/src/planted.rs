@@ -239,6 +239,12 @@ bugs! {
     /// The index of lists keeps an artifact under its old status. Breaks *listed*.
     /// Needs a filtered list or a count, then a change of a status, and then another such read at the same node.
     IndexKeepsOldStatus = "index-keeps-old-status",
+    /// A decision counts as knowing all that are older than the latest one that its node had, so a lost one is not reported. Breaks *lost*.
+    /// Needs a decision on one side of a partition, and then two on the other.
+    ConflictOverlooked = "conflict-overlooked",
+    /// A decision names only one predecessor, and no report waits for a missing write, so a settled decision is reported. Breaks *lost*.
+    /// Needs a conflict that is settled, or a node that gets a write before the one that it follows.
+    ConflictInvented = "conflict-invented",
 }
 
 impl fmt::Display for Bug {

@@ -13,12 +13,15 @@
 //! 6. Of two contents under one transition id, that of the smaller effective stamp stands. Contents that differ only in how far their
 //!    refs are resolved are no conflict: they merge ([`Transition::merge`]). One id in two artifacts is two transitions ([`IdScope`]).
 //! 7. An undone fact takes no part in rules 2 to 4, and an erased field is as if it had never been posted ([`Amendments`]).
+//! 8. A status or a deletion that has lost to one which did not know it is reported, until a later one knows both ([`Decisions`]).
 
+mod acceptance;
 mod age;
 mod amendments;
 mod artifact_limits;
 mod attribute;
 mod conditions;
+mod decisions;
 mod explain;
 mod fact;
 mod field;
@@ -29,6 +32,7 @@ mod history;
 mod invalid;
 mod judge;
 mod key;
+mod knowledge;
 mod list_filter;
 mod list_order;
 mod mentions;
@@ -51,6 +55,7 @@ mod submission;
 mod token;
 mod transition;
 
+pub use acceptance::{Acceptance, Acceptances};
 pub use age::{Gap, RunStart, Winner};
 pub use amendments::{Amendments, Signature, UndoMark};
 pub use artifact_limits::{Limits, REMEMBERED_NAMES_MAX};
@@ -59,6 +64,7 @@ pub use attribute::{
     AttributeValue,
 };
 pub use conditions::{AttributeCondition, Conditions, GroupFilter};
+pub use decisions::{Decisions, Hole, LOST_LISTED_MAX, LostDecision};
 pub use explain::{DecidedRef, Decider, Explanation, Why, explain};
 pub use fact::{Body, Fact, IdScope, Joined, Provenance};
 pub use field::{Field, NotAField};
@@ -69,6 +75,7 @@ pub use history::History;
 pub use invalid::{Invalid, PRODUCED_REFS_MAX, REFS_TEXT_BYTES_MAX, Rule};
 pub use judge::{Refusal, Verdict, judge};
 pub use key::FactKey;
+pub use knowledge::Knowledge;
 pub use list_filter::ListFilter;
 pub use list_order::{ListOrder, OrderKey, Sortable};
 pub use mentions::Mentions;

@@ -1,6 +1,8 @@
 //! Facts: the unit that is stored, sent and reconciled.
 
+use super::acceptance::{Acceptance, Acceptances};
 use super::amendments::{Amendments, Signature};
+use super::decisions::Role;
 use super::place::Place;
 use super::produced_refs::RefKey;
 use super::repeats::Repeats;
@@ -31,6 +33,7 @@ pub struct Fact {
     pub id_scope: IdScope,
     /// Whether a purge has [reduced](Fact::reduced) this transition.
     pub is_remainder: bool,
+    pub acceptances: Acceptances,
 }
 
 /// Where the id of a transition is unique. A join takes the greater scope of this list.
@@ -55,7 +58,7 @@ pub enum Body {
     Deletion(ArtifactId),
 }
 
-/// The circumstances of a fact's first acceptance. They are not content: no projection and no fingerprint depends on them.
+/// Who made a fact. It is not content, and no fingerprint depends on it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Provenance {
     pub author: Author,
@@ -86,6 +89,7 @@ impl Fact {
             amendments: Amendments::default(),
             id_scope: IdScope::Tenant,
             is_remainder: false,
+            acceptances: Acceptances::default(),
         }
     }
 
@@ -145,6 +149,54 @@ impl Fact {
         self.provenance.as_ref().map(|provenance| &provenance.author)
     }
 
+    /// Whether it has a status or is a deletion, even if it is undone.
+    pub fn is_decision(&self) -> bool {
+        self.transition().is_none_or(|transition| transition.status.is_some())
+    }
+
+    /// `None` if an earlier release has accepted it first.
+    pub fn first_acceptance(&self) -> Option<&Acceptance> {
+        self.acceptances.iter().next().filter(|acceptance| acceptance.stamp == self.first)
+    }
+
+    pub(super) fn role(&self) -> Option<Role<'_>> {
+        let place = match self.transition() {
+            None => self.deleted_at()?.into(),
+            Some(_) => self.live_transition()?.status.as_ref().map(|_| self.place())?,
+        };
+        match self.first_acceptance() {
+            None => Some(Role::Unrecorded(place)),
+            Some(acceptance) => acceptance.has_won.then_some(Role::Won(place, &acceptance.knowledge)),
+        }
+    }
+
+    /// Whether it is a decision that has won at its node, and is not undone.
+    pub fn can_be_lost(&self) -> bool {
+        matches!(self.role(), Some(Role::Won(..)))
+    }
+
+    /// Whether it replaces an earlier decision knowingly: rule 8.
+    pub fn settles(&self, earlier: &Self) -> bool {
+        match self.role() {
+            Some(Role::Won(place, knowledge)) => place > earlier.place() && earlier.acceptances.are_in(knowledge),
+            Some(Role::Unrecorded(place)) => place > earlier.place(),
+            None => false,
+        }
+    }
+
+    /// Whether its node reported an earlier decision as lost when it accepted this one.
+    pub fn has_found_lost(&self, earlier: &Self) -> bool {
+        let named = self.first_acceptance().map_or(&[][..], |acceptance| &acceptance.settles);
+        earlier.acceptances.iter().any(|acceptance| named.contains(&acceptance.stamp))
+    }
+
+    /// Whether this open decision conflicts with the one that wins: rule 8.
+    pub(super) fn loses_to(&self, winner: &Self) -> bool {
+        let Some((own, theirs)) = self.first_acceptance().zip(winner.first_acceptance()) else { return false };
+        let is_one_tool = self.author() == winner.author() && !own.by_person && !theirs.by_person;
+        self.posted_status() != winner.posted_status() && !winner.acceptances.are_in(&own.knowledge) && !is_one_tool
+    }
+
     /// The same fact with more amendments, and without the fields that they erase.
     #[must_use]
     pub fn with_amendments(&self, added: &Amendments) -> Self {
@@ -196,12 +248,13 @@ impl Fact {
     /// Each transition first gets the amendments of the other. So contents are compared without the fields that either has erased, and an
     /// erasure holds whichever content stands.
     pub fn join(&self, other: &Self) -> Joined {
-        let mut joined = self.join_all_but_repeats(other);
+        let mut joined = self.join_content_and_stamps(other);
         joined.fact.note_repeats(self.noted_repeats().join(other.noted_repeats()));
+        joined.fact.acceptances = self.acceptances.join(&other.acceptances);
         joined
     }
 
-    fn join_all_but_repeats(&self, other: &Self) -> Joined {
+    fn join_content_and_stamps(&self, other: &Self) -> Joined {
         let without_conflict = |fact| Joined { fact, conflict: false, disputes: Vec::new() };
         match self.body {
             Body::Tombstone(_) => return without_conflict(self.join_tombstones(other)),

@@ -20,7 +20,7 @@ pub struct Fingerprint {
     pub count: u64,
 }
 
-/// The hash of one fact's content, tenant, time, amendments and both stamps.
+/// The hash of one fact's content, tenant, time, amendments and stamps.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct FactHash(u128);
 
@@ -118,6 +118,7 @@ fn hash(tenant: &TenantId, fact: &Fact) -> u128 {
     if fact.is_remainder {
         Tag::Remainder.add_to(&mut digester);
     }
+    fact.acceptances.add_to(&mut digester);
     digester.finish_128()
 }
 

@@ -3,7 +3,9 @@
 use std::borrow::Cow;
 use std::cmp::Reverse;
 
+use super::acceptance::Acceptance;
 use super::age::{Gap, Statuses, Winner, status_of};
+use super::decisions::{Decisions, Merging, Standing};
 use super::fact::{Body, Fact, Joined};
 use super::history::History;
 use super::mentions::Mentions;
@@ -17,7 +19,7 @@ use crate::coverage::{self, Mark};
 use crate::digester::Digester;
 use crate::id::ArtifactId;
 use crate::planted::{self, Bug};
-use crate::timestamp::Timestamp;
+use crate::timestamp::{Timestamp, UnixNanos};
 
 /// The state of an artifact, its refs apart: they may be many, and this holds their digest, so that a merge costs the
 /// same for an artifact with two refs and one with two thousand.
@@ -35,6 +37,8 @@ pub struct Projection {
     pub registers: Registers,
     /// Whether a fact other than a tombstone was ever undone. Without a winner, readers are then told that the artifact is gone.
     pub has_undo_marks: bool,
+    /// A [`Fold`] leaves them out, because they depend on the facts before a deletion too.
+    pub decisions: Decisions,
 }
 
 /// A fold from scratch that goes back in time, one fact after another.
@@ -151,6 +155,10 @@ impl Projection {
             Tag::InheritedSince.add_to(&mut digester);
             digester.number(since.get());
         }
+        // A purge ends the report, and must not change the version of a deleted artifact.
+        if self.is_visible() {
+            self.decisions.lost.iter().for_each(|lost| lost.add_to(&mut digester));
+        }
         Some(Token { stamp, digest: digester.finish_64() })
     }
 
@@ -161,22 +169,30 @@ impl Projection {
         facts.extend(&tombstone);
         facts.sort_by_key(|fact| Reverse(fact.place()));
         let mut fold = Fold::new(None);
-        facts.into_iter().for_each(|fact| fold.include(fact));
+        facts.iter().for_each(|fact| fold.include(fact));
+        fold.projection.decisions = Decisions::fold(&facts, fold.projection.standing());
         (fold.projection, fold.rows)
     }
 
-    /// Leaves the age as releases before 0.2.0 have it: each transition begins it anew.
-    pub fn forget_run(&mut self) {
-        if let Some(winner) = &mut self.winner {
-            winner.run_start = None;
-        }
+    /// The place of the transition that gives the status, or else of the deletion that applies.
+    pub fn winning_place(&self) -> Option<Place> {
+        self.winner.as_ref().map(|winner| winner.place).or_else(|| self.floor())
+    }
+
+    /// What a node with this state records about a new decision of a tool. It has every fact up to the time `closed`.
+    pub fn acceptance_of(&self, decision: &Fact, closed: UnixNanos) -> Acceptance {
+        self.decisions.accept(decision.first, Some(decision.place()) > self.winning_place(), closed)
+    }
+
+    fn standing(&self) -> Standing {
+        Standing { winner: self.winning_place(), deletion: self.tombstone }
     }
 
     /// Merges one fact into the state. The result is the same as that of [`Projection::fold`] over all facts.
     ///
     /// `known` is the stored fact with the same key. `rows` has loaded each ref of `arriving` and of `known`. `history` is read only if the
     /// past changes: a status arrives late, a known transition turns out to be older or to have other content, a fact is amended, or a
-    /// deletion arrives late.
+    /// deletion arrives late. It is also read for concurrent decisions.
     ///
     /// # Errors
     /// The error of `history`. The caller then has to discard the state, the rows, the mentions and the gap.
@@ -201,6 +217,7 @@ impl Projection {
             return Ok(Merged { merge: Merge::Duplicate, fact, conflict, disputes });
         }
         self.observe(&fact);
+        let earlier_winner = self.winning_place();
         let is_retry = known
             .is_some_and(|known| known.place() == fact.place() && known.live_transition() == fact.live_transition());
         if fact.transition().is_none() {
@@ -223,6 +240,8 @@ impl Projection {
                 mentions.add(&fact);
             }
         }
+        let standing = self.standing();
+        self.decisions.merge(&Merging { history, known, fact: &fact }, earlier_winner, standing)?;
         if conflict {
             coverage::hit(Mark::TwoContents);
         }
@@ -282,7 +301,8 @@ impl Projection {
                 fold.include(&stored);
             }
         }
-        *self = Self { seen: self.seen, has_undo_marks: self.has_undo_marks, ..fold.projection };
+        let decisions = std::mem::take(&mut self.decisions);
+        *self = Self { seen: self.seen, has_undo_marks: self.has_undo_marks, decisions, ..fold.projection };
         (*rows, *mentions, *gap) = (fold.rows, Mentions::default(), None);
         Ok(())
     }

@@ -32,7 +32,7 @@ pub enum Refusal {
     #[error("the transition id was used before, with different content")]
     TransitionConflict,
     /// The emitter's expectation does not hold.
-    #[error("the artifact's token is not what the request expects")]
+    #[error("the artifact's version is not the one that the request expects")]
     Moved {
         /// The token as it stands; `None` where the artifact is not projected.
         token: Option<Token>,

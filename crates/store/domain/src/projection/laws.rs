@@ -7,6 +7,7 @@
 mod age;
 mod attributes;
 mod legion;
+mod lost;
 mod order;
 mod repairs;
 mod small_repairs;
@@ -247,6 +248,7 @@ impl Replica {
 
     fn purge(&mut self, until: UnixNanos) {
         let Self { transitions, projection, .. } = self;
+        let before = transitions.clone();
         transitions.retain(|_, fact| {
             let purge = projection.purge_of(fact, until);
             if purge == Purge::Reduce {
@@ -254,6 +256,9 @@ impl Replica {
             }
             purge != Purge::Remove
         });
+        if *transitions != before {
+            projection.decisions.forget_purged();
+        }
     }
 
     fn token(&self) -> Option<Token> {

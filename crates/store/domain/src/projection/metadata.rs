@@ -133,6 +133,8 @@ pub(super) enum Tag {
     IdOfArtifact = 6,
     InheritedSince = 7,
     Remainder = 8,
+    Acceptance = 9,
+    LostDecision = 10,
 }
 
 impl Tag {

@@ -22,8 +22,7 @@ use crate::timestamp::{Timestamp, UnixNanos};
 /// The number of purges per retention. All nodes purge at the same moments, so their replicas are equal again within seconds.
 const PURGES: u64 = 8;
 
-/// The point up to which members with protocol 7 or older have agreed to purge, tombstones included. They exchange facts only with nodes
-/// that have the same horizon.
+/// The point up to which the members had agreed to purge under release 0.1.2 or earlier, tombstones included.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Horizon {
     /// The artifacts that were retired by then are purged; 0 where nothing ever was.

@@ -31,6 +31,8 @@ pub struct Submission {
     pub expectation: Expectation,
     /// `Artifact` for a writer that is limited to prefixes. It then neither takes an id from other artifacts, nor learns that they have it.
     pub id_scope: IdScope,
+    /// Whether the post says that a person made it. See [`Submission::is_of_person`].
+    pub by_person: bool,
 }
 
 /// The emitter's precondition on the artifact's state at this node.
@@ -80,6 +82,7 @@ pub struct Draft {
     pub limits: Limits,
     /// Whether other artifacts may have a transition with the same id.
     pub is_id_per_artifact: bool,
+    pub by_person: bool,
 }
 
 impl Submission {
@@ -117,8 +120,14 @@ impl Submission {
                 limits: draft.limits,
                 expectation: Expectation::Any,
                 id_scope: if draft.is_id_per_artifact { IdScope::Artifact } else { IdScope::Tenant },
+                by_person: draft.by_person,
             }),
         }
+    }
+
+    /// Whether it counts as a person's decision. A precondition shows that its writer cares about concurrent ones.
+    pub fn is_of_person(&self) -> bool {
+        self.by_person || self.expectation != Expectation::Any
     }
 }
 

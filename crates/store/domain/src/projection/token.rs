@@ -21,7 +21,7 @@ pub struct Token {
 
 /// A text that is not a token in its fixed form.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
-#[error("must be a token as this API gives them: <time>/<node>/<digest>, 69 bytes")]
+#[error("must be a version as this API gives them: <time>/<node>/<digest>, 69 bytes")]
 pub struct NotAToken;
 
 impl Token {

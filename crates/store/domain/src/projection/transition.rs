@@ -130,15 +130,9 @@ impl Transition {
         Ok(Self { since, ..self })
     }
 
-    /// Whether it opens a ref although it has no status, which releases before 0.2.0 refuse.
+    /// Whether it opens a ref although it has no status.
     pub fn opens_ref_without_status(&self) -> bool {
         self.status.is_none() && self.refs.iter().any(|produced| produced.resolution.is_none())
-    }
-
-    /// The same transition in a form that those releases accept: without the pending forms of its refs. `None` if it leaves one pending.
-    pub fn as_callback(&self) -> Option<Self> {
-        let refs = Vec::from_iter(self.ref_states().cloned());
-        refs.iter().all(|produced| produced.resolution.is_some()).then(|| Self { refs, ..self.clone() })
     }
 
     /// Whether it has nothing but metadata.

@@ -154,7 +154,7 @@ fn a_status_that_is_not_repeated_keeps_the_version_of_earlier_releases() {
     for (statuses, is_changed) in [([0, 1], false), ([0, 0], true)] {
         let replica = Replica::of(&versions(&statuses.map(post)));
         let mut earlier = replica.projection.clone();
-        earlier.forget_run();
+        earlier.winner.iter_mut().for_each(|winner| winner.run_start = None);
         assert_eq!(earlier.token(&artifact()) != replica.token(), is_changed);
     }
 }

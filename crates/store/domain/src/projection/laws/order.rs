@@ -102,6 +102,7 @@ impl Node {
             limits: Limits::Usual,
             expectation: Expectation::Any,
             id_scope: IdScope::Tenant,
+            by_person: false,
         };
         let replica = &self.replica;
         match judge(&submission, &replica.projection, replica.known(&fact), &replica.rows(&fact)) {

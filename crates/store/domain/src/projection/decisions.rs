@@ -1,0 +1,361 @@
+//! Lost decisions: rule 8 of the merge.
+//!
+//! A *decision* is a transition with a status, or a deletion. It *knows* what its first [`Acceptance`] knew. It *settles* the decisions
+//! that it knows and that have an earlier place, if it has won at its node and is not undone. A decision that has won at its node, and is
+//! neither undone nor settled, is *open*. Without concurrent writes, only the latest one is.
+//!
+//! An open decision is *lost* if it did not know the winner and has decided otherwise, unless both are from the same tool. A decision
+//! without an acceptance is from an earlier release: it is never lost, and settles all before it.
+//!
+//! A decision may be known under a stamp that this node has not seen yet, because a retry has gone to another node. So a report waits
+//! while stamps are [missing](Hole) that the lost decision did not know itself.
+
+use std::borrow::Cow;
+use std::convert::Infallible;
+use std::iter::once;
+
+use smallvec::SmallVec;
+
+use super::acceptance::Acceptance;
+use super::fact::Fact;
+use super::history::History;
+use super::knowledge::Knowledge;
+use super::metadata::Tag;
+use super::place::Place;
+use crate::digester::Digester;
+use crate::id::{Author, NodeId, Status, TransitionId};
+use crate::planted::{self, Bug};
+use crate::timestamp::{Timestamp, UnixNanos};
+
+/// The most lost decisions that readers get for one artifact.
+pub const LOST_LISTED_MAX: usize = 8;
+
+/// The most lost decisions that an acceptance names: one for each member of the largest cluster.
+const SETTLED_NAMED_MAX: usize = 256;
+
+/// Which decisions of an artifact are open and lost. It is the default until one of them has an acceptance.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Decisions {
+    /// All acceptances that are here, and those that they knew.
+    pub known: Knowledge,
+    /// The known acceptances that are not here, sorted. Feeds deliver in order, so there is rarely more than one hole for each node.
+    pub missing: Vec<Hole>,
+    /// The places of the open decisions, the greatest first.
+    pub open: SmallVec<[Place; 1]>,
+    /// The place of the latest decision without an acceptance that is not undone.
+    pub unrecorded: Option<Place>,
+    /// The latest first.
+    pub lost: Vec<LostDecision>,
+    /// Whether any acceptance names a lost decision that it settles.
+    pub has_settled_conflicts: bool,
+    /// Whether a purge has removed facts since the last merge. The next one then reads all that are left.
+    pub is_outdated: bool,
+}
+
+/// The stamps of one node after one time and up to another.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Hole {
+    pub node: NodeId,
+    pub after: UnixNanos,
+    pub up_to: UnixNanos,
+}
+
+/// A decision that has lost to one which did not know it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LostDecision {
+    pub place: Place,
+    /// `None` for a deletion.
+    pub transition: Option<(TransitionId, Status)>,
+    pub author: Option<Author>,
+}
+
+/// How a decision that is not undone takes part in the rule. A late post takes no part.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Role<'a> {
+    /// It has won at its node.
+    Won(Place, &'a Knowledge),
+    /// It has no acceptance.
+    Unrecorded(Place),
+}
+
+/// The result of last-writer-wins.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Standing {
+    /// The place of the status that wins, or else of the deletion that applies.
+    pub(super) winner: Option<Place>,
+    pub(super) deletion: Option<Timestamp>,
+}
+
+/// The facts of an artifact after a merge has replaced `known` with `fact`. `history` is from before it.
+pub(super) struct Merging<'a, H> {
+    pub(super) history: &'a H,
+    pub(super) known: Option<&'a Fact>,
+    pub(super) fact: &'a Fact,
+}
+
+impl LostDecision {
+    pub fn of(fact: &Fact) -> Self {
+        let transition = fact.transition().map(|transition| transition.id.clone()).zip(fact.posted_status().cloned());
+        Self { place: fact.place(), transition, author: fact.author().cloned() }
+    }
+
+    /// The author follows from the stamp.
+    pub(super) fn add_to(&self, digester: &mut Digester) {
+        Tag::LostDecision.add_to(digester);
+        digester.stamp(self.place.stamp());
+        digester.number(self.place.time().get());
+    }
+}
+
+impl Decisions {
+    pub fn lost(&self) -> &[LostDecision] {
+        &self.lost
+    }
+
+    pub const fn has_settled_conflicts(&self) -> bool {
+        self.has_settled_conflicts
+    }
+
+    /// Notes that a purge has removed facts. What is left to report has ended with the purge.
+    pub fn forget_purged(&mut self) {
+        if !self.known.is_empty() {
+            let Self { known, has_settled_conflicts, .. } = std::mem::take(self);
+            *self = Self { known, has_settled_conflicts, is_outdated: true, ..Self::default() };
+        }
+    }
+
+    /// The acceptance of a new decision at a node that has every fact up to the time `closed`.
+    pub(super) fn accept(&self, stamp: Timestamp, has_won: bool, closed: UnixNanos) -> Acceptance {
+        let settled = self.lost.iter().filter(|_| has_won).take(SETTLED_NAMED_MAX);
+        let settles = settled.map(|lost| lost.place.stamp()).collect();
+        Acceptance { stamp, knowledge: self.known.shortened(closed), has_won, by_person: false, settles }
+    }
+
+    /// Folds all facts of an artifact. The greatest place comes first.
+    pub(super) fn fold(facts: &[&Fact], standing: Standing) -> Self {
+        let borrowed = |fact| Ok::<_, Infallible>(Cow::Borrowed(fact));
+        let at = |place| facts.iter().copied().find(|fact| fact.place() == place).map(borrowed).transpose();
+        let Ok(mut decisions) = Self::of_all(facts.iter().copied().map(borrowed));
+        let Ok(()) = decisions.report(standing, at);
+        decisions
+    }
+
+    /// Merges one fact. `before` is the winner's place before the merge. The result is that of [`Decisions::fold`].
+    ///
+    /// It reads no fact if a new decision knows the only open one.
+    pub(super) fn merge<H: History>(
+        &mut self,
+        merging: &Merging<'_, H>,
+        before: Option<Place>,
+        standing: Standing,
+    ) -> Result<(), H::Error> {
+        let Merging { known, fact, .. } = *merging;
+        let (old_role, role) = (known.and_then(Fact::role), fact.role());
+        let has_new_stamps = fact.acceptances.iter().len() > known.map_or(0, |known| known.acceptances.iter().len());
+        if self.is_outdated {
+            *self = Self::of_all(merging.facts())?;
+        } else if has_new_stamps || (old_role != role && !self.known.is_empty()) {
+            if self.known.is_empty() {
+                self.unrecorded = before;
+            }
+            let may_be_known = fact.acceptances.are_in(&self.known);
+            self.receive(fact);
+            if let Some(old_role) = old_role.filter(|old_role| Some(*old_role) != role) {
+                self.withdraw(old_role, merging.facts())?;
+            }
+            self.add(merging, may_be_known)?;
+        } else if before == standing.winner && !fact.is_decision() {
+            return Ok(());
+        }
+        self.report(standing, |place| merging.at(place))
+    }
+
+    fn of_all<'a, Error>(facts: impl Iterator<Item = Result<Cow<'a, Fact>, Error>>) -> Result<Self, Error> {
+        let mut decisions = Self::default();
+        let mut settled = Knowledge::default();
+        for fact in facts {
+            let fact = fact?;
+            decisions.receive(&fact);
+            decisions.offer_earlier(&fact, &mut settled);
+        }
+        Ok(if decisions.known.is_empty() { Self::default() } else { decisions })
+    }
+
+    /// Takes the next fact on the way back in time. `settled` is what the later ones settle.
+    fn offer_earlier(&mut self, fact: &Fact, settled: &mut Knowledge) {
+        match fact.role() {
+            Some(Role::Won(place, knowledge)) if Some(place) > self.unrecorded => {
+                if !fact.acceptances.are_in(settled) {
+                    self.keep_open(place);
+                }
+                settled.add_all(knowledge);
+            }
+            Some(Role::Unrecorded(place)) => self.unrecorded = self.unrecorded.max(Some(place)),
+            _ => {}
+        }
+    }
+
+    /// Notes the acceptances of a fact as here, and what they knew as known.
+    fn receive(&mut self, fact: &Fact) {
+        for Acceptance { stamp, knowledge, settles, .. } in fact.acceptances.iter() {
+            let unheard = knowledge.latest().iter().filter(|named| named.time > self.known.of(named.node));
+            let holes = unheard.map(|named| Hole { node: named.node, after: self.known.of(named.node), up_to: named.time });
+            self.missing.extend(holes);
+            self.known.add_all(knowledge);
+            self.known.add(*stamp);
+            self.has_settled_conflicts |= !settles.is_empty();
+            // Its node has accepted no other decision since the one that it knew last.
+            self.fill(Hole { node: stamp.node, after: knowledge.of(stamp.node), up_to: stamp.time });
+        }
+    }
+
+    /// Takes some stamps, and all below the floor, out of the missing ones.
+    fn fill(&mut self, filled: Hole) {
+        let mut holes = std::mem::take(&mut self.missing);
+        holes.sort();
+        for hole in holes {
+            let hole = Hole { after: hole.after.max(self.known.floor()), ..hole };
+            if hole.node == filled.node {
+                self.keep_missing(Hole { up_to: hole.up_to.min(filled.after), ..hole });
+                self.keep_missing(Hole { after: hole.after.max(filled.up_to), ..hole });
+            } else {
+                self.keep_missing(hole);
+            }
+        }
+    }
+
+    /// Holes must come in their order.
+    fn keep_missing(&mut self, hole: Hole) {
+        match self.missing.last_mut() {
+            _ if hole.after >= hole.up_to => {}
+            Some(last) if last.node == hole.node && last.up_to == hole.after => last.up_to = hole.up_to,
+            _ => self.missing.push(hole),
+        }
+    }
+
+    /// Opens the decisions that only an undone or changed one has settled. It reads back until others settle all that this one knew.
+    fn withdraw<'a, Error>(
+        &mut self,
+        role: Role<'_>,
+        facts: impl Iterator<Item = Result<Cow<'a, Fact>, Error>>,
+    ) -> Result<(), Error> {
+        let (Role::Won(place, _) | Role::Unrecorded(place)) = role;
+        if Some(place) < self.unrecorded {
+            return Ok(());
+        }
+        self.unrecorded.take_if(|unrecorded| *unrecorded == place);
+        self.open.retain(|open| *open != place);
+        let mut settled = Knowledge::default();
+        for fact in facts {
+            let fact = fact?;
+            self.offer_earlier(&fact, &mut settled);
+            let is_replaced = matches!(role, Role::Won(_, knowledge) if settled.includes(knowledge));
+            if is_replaced || Some(fact.place()) <= self.unrecorded {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Settles what the merged fact settles, and finds out whether it is open itself.
+    fn add<H: History>(&mut self, merging: &Merging<'_, H>, may_be_known: bool) -> Result<(), H::Error> {
+        let fact = merging.fact;
+        let (place, knowledge) = match fact.role() {
+            None => return Ok(()),
+            Some(Role::Won(place, knowledge)) => (place, knowledge),
+            Some(Role::Unrecorded(place)) => {
+                self.unrecorded = self.unrecorded.max(Some(place));
+                self.open.retain(|open| *open > place);
+                return Ok(());
+            }
+        };
+        let mut is_settled = Some(place) < self.unrecorded;
+        for open in std::mem::take(&mut self.open) {
+            let stays = if open > place {
+                is_settled = is_settled || (may_be_known && merging.at(open)?.is_some_and(|later| later.settles(fact)));
+                true
+            } else {
+                // The place has only the first of its stamps.
+                open != place
+                    && !knowledge.covers(open.stamp())
+                    && !merging.at(open)?.is_some_and(|earlier| fact.settles(&earlier))
+            };
+            self.open.extend(stays.then_some(open));
+        }
+        // An open decision usually knows all that the ones below it knew, but not if it knows only their retries.
+        if !(is_settled || (may_be_known && merging.is_settled()?)) {
+            self.keep_open(place);
+        }
+        Ok(())
+    }
+
+    fn keep_open(&mut self, place: Place) {
+        if let Err(at) = self.open.binary_search_by(|open| place.cmp(open)) {
+            self.open.insert(at, place);
+        }
+    }
+
+    /// Finds the lost decisions among the open ones. `at` reads the fact at a place.
+    fn report<'a, Error>(
+        &mut self,
+        standing: Standing,
+        at: impl Fn(Place) -> Result<Option<Cow<'a, Fact>>, Error>,
+    ) -> Result<(), Error> {
+        self.lost.clear();
+        let rivals = Vec::from_iter(self.open.iter().copied().filter(|open| Some(*open) != standing.winner));
+        let Some(winner) = standing.winner.filter(|_| !rivals.is_empty()).map(&at).transpose()?.flatten() else {
+            return Ok(());
+        };
+        for rival in rivals {
+            let rival = at(rival)?.filter(|rival| rival.loses_to(&winner) && !self.may_yet_be_settled(rival, standing));
+            self.lost.extend(rival.as_deref().map(LostDecision::of));
+        }
+        Ok(())
+    }
+
+    /// Whether a missing acceptance may be a retry of this decision, or may settle it. A decision after a deletion does not wait for one from
+    /// before it, which may be purged.
+    fn may_yet_be_settled(&self, fact: &Fact, standing: Standing) -> bool {
+        let deleted_at = standing.deletion.filter(|deletion| *deletion < fact.first).map(|deletion| deletion.time);
+        let knew = |hole: &Hole| fact.first_acceptance().is_some_and(|own| own.knowledge.of(hole.node) >= hole.up_to);
+        self.missing.iter().any(|hole| Some(hole.up_to) > deleted_at && !knew(hole))
+            && !planted::has(Bug::ConflictInvented)
+    }
+}
+
+impl<'a, H: History> Merging<'a, H> {
+    /// The greatest place comes first.
+    fn facts(&self) -> impl Iterator<Item = Result<Cow<'a, Fact>, H::Error>> {
+        let place = Some(self.fact.place());
+        self.others(place, None).chain(once(Ok(Cow::Borrowed(self.fact)))).chain(self.others(None, place))
+    }
+
+    fn at(&self, place: Place) -> Result<Option<Cow<'a, Fact>>, H::Error> {
+        if place == self.fact.place() {
+            return Ok(Some(Cow::Borrowed(self.fact)));
+        }
+        let found = self.others(None, Some(place.successor())).next().transpose()?;
+        Ok(found.filter(|fact| fact.place() == place))
+    }
+
+    /// Whether any later fact settles the merged one.
+    fn is_settled(&self) -> Result<bool, H::Error> {
+        for later in self.others(Some(self.fact.place()), None) {
+            if later?.settles(self.fact) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// The stored facts between two places, without the one that is replaced.
+    fn others(
+        &self,
+        after: Option<Place>,
+        before: Option<Place>,
+    ) -> impl Iterator<Item = Result<Cow<'a, Fact>, H::Error>> {
+        let replaced = self.known.map(Fact::place);
+        let stored = self.history.between(after, before);
+        stored.filter(move |fact| !fact.as_ref().is_ok_and(|fact| Some(fact.place()) == replaced)).map(|fact| fact.map(Cow::Owned))
+    }
+}
