@@ -6,6 +6,7 @@
 mod amendments;
 mod attributes;
 mod compaction;
+mod decisions;
 mod deletions;
 mod descriptions;
 mod environments;
@@ -362,13 +363,7 @@ fn golden_frames_of_peer_requests_and_responses() {
 }
 
 #[test]
-fn golden_frames_of_agreed_purges() {
-    let horizon = Horizon { until: stamp(5).time, facts: Fingerprint { sum: u128::MAX / 3, count: 7 } };
-    let standing = peer::HorizonStatus { horizon: Some(horizon), taken: Some((7, 70_000)) };
-    let purging = peer::HorizonStatus { horizon: None, taken: None };
-    for (name, standing) in [("standing", standing), ("standing-forgetting", purging)] {
-        expect_frame(3, name, &standing, &peer::encode_standing(standing), peer::decode_standing);
-    }
+fn golden_frames_about_held_facts() {
     let keys = vec![FactKey::new([7; FactKey::BYTES]), FactKey::new([0xff; FactKey::BYTES])];
     expect_frame(3, "ask-held", &keys, &peer::encode_ask_held(&keys), peer::decode_ask_held);
     let held = vec![true, false];

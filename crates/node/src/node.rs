@@ -264,7 +264,7 @@ fn open_store(
     random: &SplitMix64,
 ) -> Result<(Projections, WriterTask), StartError> {
     let fresh = StoredIdentity { node: NodeId::new(random.draw()), incarnation: random.draw() };
-    format::label_previous(&*platform.engine, fresh)?;
+    format::prepare_for_writes(&*platform.engine, fresh)?;
     if platform.is_restored {
         Projections::set_restored(&*platform.engine, fresh)?;
     }

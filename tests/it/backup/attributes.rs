@@ -46,12 +46,12 @@ pub(super) fn format_of(backups: &Path) -> Value {
 }
 
 #[test]
-fn a_backup_has_format_5_whatever_it_holds() {
+fn a_backup_without_new_records_has_the_format_of_the_previous_release() {
     let folder = tempfile::tempdir().unwrap();
     let node = Start::on(&folder.path().join("data")).start().unwrap();
     let backups = folder.path().join("backups");
     succeeds(&operate(&node.url, &["backup", text(&backups)]));
-    assert_eq!(format_of(&backups), 5);
+    assert_eq!(format_of(&backups), 6);
 }
 
 /// `PLIMSOLL_GOLDEN=write` writes the backup, and what its node answered, only if it is missing.

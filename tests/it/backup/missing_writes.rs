@@ -175,7 +175,7 @@ fn new_stamps_from_a_restore_are_no_loss() {
 fn backups_of_every_format_are_compared() {
     let folder = tempfile::tempdir().unwrap();
     let empty = Start::on(&folder.path().join("empty")).start().unwrap();
-    for format in 1..=6 {
+    for format in 1..=7 {
         let golden = root().join(format!("tests/golden/backup/format-{format}"));
         let file = folder.path().join(format!("{format}.tar"));
         plimsoll_tests::machine::command("tar", &["-cf", text(&file), "-C", text(&golden), "backups", "objects"])

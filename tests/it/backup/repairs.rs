@@ -137,6 +137,11 @@ fn golden_backup_of_format_6_is_restored() {
     golden_backup_is_restored(6);
 }
 
+#[test]
+fn golden_backup_of_format_7_is_restored() {
+    golden_backup_is_restored(7);
+}
+
 /// `PLIMSOLL_GOLDEN=write` writes the backup, and what its node answered, only if it is missing.
 fn golden_backup_is_restored(format: u32) {
     let golden = root().join(format!("tests/golden/backup/format-{format}"));

@@ -153,25 +153,20 @@ fn a_token_that_reads_and_posts_undeletes_its_own_part_but_cannot_delete_or_undo
     assert_eq!(run(&node.url, &["list", "--all"]).lines().len(), 2);
 }
 
-/// Without `PLIMSOLL_TEST_OLD_BINARY`, it checks that the scope works at another member and after restarts.
 #[test]
-fn the_previous_release_grants_nothing_for_the_scope_to_repair() {
-    const ALLOWED: [u16; 3] = [404, 200, 200];
-    let (old, at_old) = old_binary().map_or((binary().to_owned(), ALLOWED), |old| (old, [403; 3]));
+fn the_scope_to_repair_allows_only_repairs_at_each_member_and_after_a_restart() {
     let folder = tempfile::tempdir().unwrap();
     let peers = [free_address(), free_address()];
-    let member = |program: &Path, index: usize| {
+    let member = |index: usize| {
         let arguments = ["--only", "projections", "--peer-listen", &peers[index], "--seed", &peers.join(",")];
-        start(program, &folder.path().join(index.to_string()), &arguments)
+        start(binary(), &folder.path().join(index.to_string()), &arguments)
     };
     let (first, second) = std::thread::scope(|scope| {
-        let first = scope.spawn(|| member(&old, 0));
-        let second = member(&old, 1);
+        let first = scope.spawn(|| member(0));
+        let second = member(1);
         (first.join().unwrap(), second)
     });
     until("they have met", || first.get("/cluster").json()["members"][0]["connected"] == true);
-    assert!(first.stop().success());
-    let first = member(binary(), 0);
     until("it is ready", || first.get("/readyz").status == 200);
     let tokens = ["all", "web --write-prefix web/"].map(|name| {
         let line = format!("tokens create {name} --tenant acme --scope projections:repair");
@@ -190,21 +185,13 @@ fn the_previous_release_grants_nothing_for_the_scope_to_repair() {
         assert_eq!(others.map(send), [403; 5]);
         repairs.map(send)
     };
-    let check = |node: &Node, expected| tokens.iter().for_each(|token| assert_eq!(statuses(node, token), expected));
-    check(&first, ALLOWED);
-    check(&second, at_old);
-    assert!(first.stop().success());
-    let first = member(&old, 0);
-    until("it is ready", || first.get("/readyz").status == 200);
-    check(&first, at_old);
+    let check = |node: &Node| tokens.iter().for_each(|token| assert_eq!(statuses(node, token), [404, 200, 200]));
+    check(&first);
+    check(&second);
     assert!(second.stop().success());
-    let second = member(binary(), 1);
+    let second = member(1);
     until("it is ready", || second.get("/readyz").status == 200);
-    check(&second, ALLOWED);
-
-    let in_settings = Start::of_program(&old, &folder.path().join("alone"));
-    let started = in_settings.variable("PLIMSOLL_TOKENS", &format!("acme:{TOKEN}:projections:repair")).start();
-    assert_eq!(started.is_ok(), at_old == ALLOWED);
+    check(&second);
 }
 
 /// etcd's users took `*` for a wildcard (etcd-io/etcd#5896), and a prefix without its slash for a folder (api7/aisix#452).

@@ -101,8 +101,8 @@ fn a_node_that_has_removed_the_majority_is_reunited_with_it_and_no_write_is_lost
 fn status_says_that_the_way_back_is_closed_once_all_members_are_upgraded() {
     let [mut tokyo, _paris] = form(only_projections(machines()));
     run_with_token(&tokyo, "set spec draft");
-    assert_line(&tokyo.succeeds("status"), &["the oldest release that can read the data is 0.2.0"]);
-    assert_eq!(tokyo.status()["oldest_release"]["version"], "0.2.0");
+    assert_line(&tokyo.succeeds("status"), &["the oldest release that can read the data is 0.3.0"]);
+    assert_eq!(tokyo.status()["oldest_release"]["version"], "0.3.0");
     if let Some(previous) = old_binary() {
         tokyo.stop();
         let start = Start::of_program(&previous, &tokyo.path("data")).without_tokens();

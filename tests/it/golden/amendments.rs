@@ -50,7 +50,8 @@ fn golden_records_hashes_and_version_with_amendments() {
         v2::StoredHead { projection: Projection::fold(facts.iter()).0, sequence: 3, ..v2::StoredHead::default() };
     expect_record("head", &head, &v2::encode_head(&head), |bytes| v2::decode_head(bytes).unwrap());
     let repeats = Repeats { backdated: Some(signature(7)), ..Repeats::default() };
-    expect_record("repeats", &repeats, &v6::encode_repeats(&repeats), |bytes| v6::decode_repeats(bytes).unwrap());
+    let row = unhex(&fs::read_to_string(root().join("tests/golden/record/v6/repeats.hex")).unwrap());
+    assert_eq!(v6::decode_repeats(&row).unwrap(), repeats);
 
     lines.push(format!("{}\n", head.projection.token(facts[0].artifact()).unwrap()));
     expect("tests/golden/record/v6/keys-hashes-and-version.txt", &lines.concat());

@@ -7,7 +7,6 @@ use std::path::Path;
 use plimsoll_tests::cluster::{BOUND, Cluster, until};
 use plimsoll_tests::history::History;
 use plimsoll_tests::node::{binary, old_binary};
-use plimsoll_tests::trace::pending;
 use plimsoll_tests::trunk::QUEUE;
 use serde_json::{Value, json};
 
@@ -68,7 +67,7 @@ fn agreed_list(cluster: &Cluster) -> Vec<Value> {
     list(1)
 }
 
-/// Two members go to today's program and back, and then all three are upgraded. Only the last step changes the ages of repeated statuses.
+/// Two members go to today's program and back, and then all three are upgraded. No step changes a version.
 #[test]
 fn replacing_the_program_keeps_repeats_deletions_and_repairs() {
     let old = old_binary().unwrap_or_else(|| binary().to_owned());
@@ -90,20 +89,22 @@ fn replacing_the_program_keeps_repeats_deletions_and_repairs() {
         assert_eq!(agreed_list(&cluster), before, "round {round}");
         write_round(&cluster, number, round);
     }
-    let opening = json!({"artifact_id": "0/linked", "transition_id": "opening", "produced_refs": [pending("k")]});
+    let oldest_release = |number| cluster.get(number, "/cluster")["oldest_release"]["version"].take();
     if old != binary() {
-        assert_eq!(cluster.post(1, &opening).json()["type"], "urn:plimsoll:problem:upgrade-needed");
+        assert!(cluster.numbers().all(|number| oldest_release(number) != env!("CARGO_PKG_VERSION")));
     }
 
+    let before = agreed_list(&cluster);
     replace(3, binary());
-    until("a post without a status opens a ref", || cluster.post(1, &opening).status < 300);
+    until("all have the new format", || cluster.numbers().all(|number| oldest_release(number) == env!("CARGO_PKG_VERSION")));
+    assert_eq!(agreed_list(&cluster), before);
     write_round(&cluster, 3, steps.len() + 1);
     for round in 0..=steps.len() + 1 {
         succeed(&cluster, 2, &["artifacts", "undelete", &format!("{round}/deleted")]);
         let read = |number, name: &str| cluster.get(number, &format!("/projections/{round}%2F{name}"));
         let has_age = |number| read(number, "repeated")["since"] == "2024-03-01T00:00:00.000000000+00:00";
         until("all members have the age", || cluster.numbers().all(has_age));
-        assert_eq!(read(2, "linked")["produced_refs"].as_array().unwrap().len(), 1 + usize::from(round == 0));
+        assert_eq!(read(2, "linked")["produced_refs"].as_array().unwrap().len(), 1);
     }
     let listed = agreed_list(&cluster);
     let names = Vec::from_iter(listed.iter().map(|item| &item["artifact_id"].as_str().unwrap()[2..]));

@@ -7,7 +7,7 @@ use anyhow::{Context as _, anyhow};
 use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
 use plimsoll_client::wire::backup::{
-    FORMAT_WITH_AMENDMENTS, Manifest, PIECE_BYTES, SavedFile, SavedTenant, decode_records, format_for,
+    Manifest, PIECE_BYTES, PREVIOUS_FORMAT, SavedFile, SavedTenant, decode_records, format_for,
 };
 use plimsoll_client::wire::http::v1::{BackupFile, BackupPoint, BackupTenant};
 use plimsoll_client::wire::problem::Kind;
@@ -88,7 +88,7 @@ impl<'a> Saver<'a> {
     /// `None` if it has given up.
     pub(super) async fn save(&self, first: &BackupPoint, on_erasure: OnErasure) -> Result<Option<Manifest>, Failure> {
         let first_end = first.sequence().context("the node has sent no position")?;
-        let mut facts = CopiedFacts { first_end, format: FORMAT_WITH_AMENDMENTS, ..CopiedFacts::default() };
+        let mut facts = CopiedFacts { first_end, format: PREVIOUS_FORMAT, ..CopiedFacts::default() };
         let mut pass = 1;
         // A fact that is stamped a second time moves to the end of the feed, and so beyond the first point. The second one has it.
         self.save_facts(first, &mut facts).await?;

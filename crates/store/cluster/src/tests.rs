@@ -180,7 +180,7 @@ pub(crate) fn open(engine: Memory, identity: u64, clock: &WallClock) -> (Project
 fn open_with(engine: Memory, identity: u64, clock: &WallClock, sync_time: Duration) -> (Projections, JoinHandle<()>) {
     let options = Options::unlimited(Arc::clone(clock));
     let fresh = StoredIdentity { node: NodeId::new(identity), incarnation: identity };
-    plimsoll_storage::format::label_previous(&engine, fresh).unwrap();
+    plimsoll_storage::format::prepare_for_writes(&engine, fresh).unwrap();
     let (projections, writer) = Projections::open(Arc::new(engine), fresh, &options).unwrap();
     (projections, tokio::spawn(writer.run_as_tasks(move || tokio::time::sleep(sync_time))))
 }

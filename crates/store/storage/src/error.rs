@@ -102,9 +102,6 @@ pub enum WriteError {
     /// The stamp of a replica's fact lies in the future. Nothing was stored, no clock has moved.
     #[error("the timestamp is {0}")]
     FromTheFuture(#[from] DriftExceeded),
-    /// A member runs a release that could not read the write. Nothing was stored.
-    #[error("a post without a status can open a ref only when all members run release 0.2.0 or later")]
-    UpgradeNeeded,
     /// There is nothing to retire.
     #[error("this node has no artifact with that id")]
     NotProjected,

@@ -3,11 +3,12 @@
 //! Format 4 is the first that was released. The released versions migrate formats 1 to 3 without rewriting rows, so a directory of format
 //! 4 may hold heads, log rows and locations of record version 1: `wire` reads both.
 //!
-//! Each of the formats 5 to 8 may hold one more version of records, from 3 to 6. They need no migration, only the new number: see
-//! [`label_previous`]. Format 9 may hold version 7, and has other ages and quotas: see [`Projections::upgrade`](crate::projection::Projections::upgrade).
+//! Each of the formats 5 to 10 may hold one more version of records, from 3 to 8. Only format 9 needs a migration, because it has other ages
+//! and quotas: see [`prepare_for_writes`] and [`Projections::upgrade`](crate::projection::Projections::upgrade).
 
 use plimsoll_wire::record::RecordError;
 use plimsoll_wire::record::v1::{self, StoredIdentity};
+use plimsoll_wire::record::v7::{self, StoredUpgrade};
 use thiserror::Error;
 
 use crate::engine::{Batch, Direction, Engine, EngineError, KeyRange, Table};
@@ -18,10 +19,10 @@ use crate::projection::layout;
 pub const OLDEST: u64 = 4;
 
 /// The format of the previous release. A store keeps it for as long as a member may run that release.
-pub const PREVIOUS: u64 = 8;
+pub const PREVIOUS: u64 = 9;
 
 /// The format of a store that is upgraded.
-pub const CURRENT: u64 = 9;
+pub const CURRENT: u64 = 10;
 
 /// The format of a data directory that this version can read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -65,7 +66,7 @@ impl Format {
 
     /// The oldest release that can read a store which a node has labelled, and so the oldest to which that node can go back.
     pub const fn oldest_release(self) -> &'static str {
-        if self.0 < CURRENT { "0.1.9" } else { "0.2.0" }
+        if self.0 < CURRENT { "0.2.0" } else { "0.3.0" }
     }
 
     pub(crate) fn announce(self) {
@@ -106,13 +107,15 @@ fn open_or_label(
     }
 }
 
-/// Gives an empty or older engine the [`PREVIOUS`] format, so that releases which could not read its new records refuse it as a whole. A
-/// node calls it before the store is opened for writes. `fresh` names the node if the engine is empty.
-pub fn label_previous(engine: &dyn Engine, fresh: StoredIdentity) -> Result<(), FormatError> {
+/// Gives an empty or older engine the [`PREVIOUS`] format, and notes that the heads of an older one are yet to be upgraded. A node
+/// calls it before it opens the store. `fresh` names the node if the engine is empty.
+pub fn prepare_for_writes(engine: &dyn Engine, fresh: StoredIdentity) -> Result<(), FormatError> {
     let (Format(found), _) = open_or_label(engine, fresh, PREVIOUS)?;
     if found < PREVIOUS {
         let mut batch = Batch::default();
         batch.put(Table::Meta, layout::FORMAT.to_vec(), v1::encode_number(PREVIOUS));
+        let upgrade = StoredUpgrade { next_head: Some(Vec::new()), corrected: None };
+        batch.put(Table::Meta, layout::UPGRADE.to_vec(), v7::encode_upgrade(&upgrade));
         batch.remove(Table::Meta, layout::FORMAT_CAUSE.to_vec());
         engine.commit(batch)?;
         engine.sync()?;

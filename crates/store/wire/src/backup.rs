@@ -13,10 +13,13 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::http::v1::BackupPoint;
-use crate::record::{schema_of, v6, v7};
+use crate::record::{schema_of, v6, v8};
 
 /// The newest format. Earlier formats have the same layout, with fewer kinds of records, and are read in the same way.
-pub const FORMAT: u32 = 6;
+pub const FORMAT: u32 = 7;
+
+/// The format of the previous release, which has no records of version 8.
+pub const PREVIOUS_FORMAT: u32 = 6;
 
 /// The first format that can have facts with amendments.
 pub const FORMAT_WITH_AMENDMENTS: u32 = 5;
@@ -79,12 +82,12 @@ pub struct Truncated;
 
 /// Whether a fact may have amendments. This is much faster than decoding it.
 pub fn may_have_amendments(record: &[u8]) -> bool {
-    schema_of(record) >= Some(v6::SCHEMA)
+    v8::unwrap(record).is_ok_and(|(inner, _)| schema_of(inner) >= Some(v6::SCHEMA))
 }
 
 /// The oldest format that is still written and can have this fact. So the previous release restores a backup from before the last member's upgrade.
 pub fn format_for(record: &[u8]) -> u32 {
-    if schema_of(record) >= Some(v7::SCHEMA) { FORMAT } else { FORMAT_WITH_AMENDMENTS }
+    if schema_of(record) >= Some(v8::SCHEMA) { FORMAT } else { PREVIOUS_FORMAT }
 }
 
 /// Writes each record after its length, which has four bytes, big-endian.

@@ -7,8 +7,8 @@
 //!
 //! | version | release | what changed |
 //! |---|---|---|
-//! | 23 | 0.1.9 | |
-//! | 24 | 0.2.0 | members accept positions that are bound to what their reader can see, and facts of record version 7 |
+//! | 24 | 0.2.0 | |
+//! | 25 | 0.3.0 | members accept facts of record version 8 |
 
 pub mod compaction;
 pub mod management;
@@ -21,18 +21,15 @@ use serde::de::DeserializeOwned;
 use thiserror::Error;
 
 /// The oldest version of the protocol that is spoken.
-pub const OLDEST: u16 = 23;
+pub const OLDEST: u16 = 24;
 
 /// The release that brought [`OLDEST`]. Older nodes have to be upgraded through it.
-pub const OLDEST_RELEASE: &str = "0.1.9";
+pub const OLDEST_RELEASE: &str = "0.2.0";
 
-pub const NEWEST: u16 = 24;
+pub const NEWEST: u16 = 25;
 
-/// From this version on nodes accept a position that ends with digests of its reader's tenant and prefixes.
-pub const BINDS_POSITIONS: u16 = 24;
-
-/// From this version on nodes store each deletion, remainders and refs that are opened without a status, and keep the age of a repeated status.
-pub const KEEPS_EACH_DELETION: u16 = 24;
+/// From this version on nodes record what each decision knew, and report those that are lost.
+pub const REPORTS_LOST_DECISIONS: u16 = 25;
 
 /// The most bytes of a frame without its length: far more than a page of facts and one fact more.
 pub const FRAME_BYTES_MAX: usize = 4 << 20;

@@ -15,6 +15,7 @@ pub mod v4;
 pub mod v5;
 pub mod v6;
 pub mod v7;
+pub mod v8;
 
 use bincode::config::{Configuration, Limit};
 use plimsoll_domain::id::TextRule;
@@ -102,6 +103,10 @@ fn encoded(fill: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
 fn write(schema: u8, body: &impl Serialize, value: &mut Vec<u8>) {
     value.clear();
     value.extend([FORMAT_BINCODE_2, schema]);
+    append(body, value);
+}
+
+fn append(body: &impl Serialize, value: &mut Vec<u8>) {
     bincode::serde::encode_into_std_write(body, value, configuration())
         .expect("records have a known shape, and a vector takes every byte");
 }

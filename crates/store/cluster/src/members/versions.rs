@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use plimsoll_wire::peer::KEEPS_EACH_DELETION;
+use plimsoll_wire::peer::REPORTS_LOST_DECISIONS;
 use plimsoll_wire::peer::v1::Versions;
 
 use crate::context::Context;
@@ -16,7 +16,7 @@ pub(crate) fn allow_upgrade_of_store(context: &Arc<Context>) {
         weak.upgrade().is_some_and(|context| {
             let knows_members = (context.identity.claim().is_settled && context.lifecycle.has_joined())
                 || context.seeds.have_all_answered();
-            knows_members && context.common_version() >= KEEPS_EACH_DELETION
+            knows_members && context.common_version() >= REPORTS_LOST_DECISIONS
         })
     });
 }
@@ -24,7 +24,7 @@ pub(crate) fn allow_upgrade_of_store(context: &Arc<Context>) {
 /// The versions of which a peer has to speak one. Earlier ones cannot read the facts of an upgraded store.
 pub(crate) fn accepted(context: &Context) -> Versions {
     let Versions { oldest, newest } = context.options.versions;
-    let oldest = if context.projections.is_upgraded() { oldest.max(KEEPS_EACH_DELETION) } else { oldest };
+    let oldest = if context.projections.is_upgraded() { oldest.max(REPORTS_LOST_DECISIONS) } else { oldest };
     Versions { oldest, newest }
 }
 

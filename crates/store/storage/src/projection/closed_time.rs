@@ -6,6 +6,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use plimsoll_domain::id::NodeId;
 use plimsoll_domain::split_mix::mix;
@@ -176,7 +177,9 @@ impl Projections {
     /// Returns once it is durable.
     pub async fn store_closed_time(&self, closed: &ClosedTime) -> Result<(), WriteError> {
         let row = (layout::CLOSED.to_vec(), Some(v1::encode_closed_time(closed.time, &closed.members)));
-        self.write_durably(Work::Meta(vec![row])).await
+        self.write_durably(Work::Meta(vec![row])).await?;
+        self.shared.closed_time.store(closed.time.get(), Ordering::SeqCst);
+        Ok(())
     }
 
     /// A durable sequence up to which no fact is stamped later than a time: that of the latest such mark, or 0.

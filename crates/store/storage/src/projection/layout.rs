@@ -8,7 +8,8 @@
 //! | Meta | `leaves`, `leaves/` first byte of a key | sequence of the checkpoint of leaves, and 256 of its leaves |
 //! | Meta | `note/` name | what others keep |
 //! | Meta | `reuse/` hash of tenant and artifact, `FactKey` | a content that lost to another under the same id |
-//! | Meta | `repeat/` `FactKey` within the artifact | the repeats that have changed a transition |
+//! | Meta | `repeat/` `FactKey` within the artifact | the repeats that had changed a transition before format 9 |
+//! | Meta | `lost/` key of a head | since when the artifact has lost decisions, and whether it is deleted |
 //! | Meta | `gone/` sequence | a fact of the checkpoint that was taken out after it |
 //! | Meta | `closed` | the latest closed time that was stored, and the tags of its members |
 //! | Meta | `mark/` time | a sequence up to which no fact has a later stamp |
@@ -134,7 +135,15 @@ pub(crate) fn reuse(tenant: &TenantId, artifact: &ArtifactId, id: &TransitionId)
     [&reuses(tenant, artifact)[..], &FactKey::of_transition(tenant, id).bytes()].concat()
 }
 
-/// Meta: the repeats that have changed a transition.
+/// Meta: the prefix of the artifacts that have lost decisions. The key of a [`head`] follows it.
+pub(crate) const LOST_PREFIX: &[u8] = b"lost/";
+
+/// Meta: an artifact that has lost decisions.
+pub(crate) fn lost(head_key: &[u8]) -> Vec<u8> {
+    [LOST_PREFIX, head_key].concat()
+}
+
+/// Meta: the repeats that had changed a transition before format 9.
 pub(crate) fn repeats(tenant: &TenantId, artifact: &ArtifactId, id: &TransitionId) -> Vec<u8> {
     [b"repeat/", &FactKey::of_id(tenant, artifact, id, IdScope::Artifact).bytes()[..]].concat()
 }

@@ -82,6 +82,6 @@ impl Projections {
         let Some((tenant, artifact)) = layout::names_of_head(key) else { return false };
         let staging = Staging::over(&self.engine);
         // A read may fail because the artifact has changed since its head was read: the writer checks again.
-        staging.purgeable_facts((&tenant, &artifact, head), until, self.is_upgraded()).next().is_some()
+        staging.purgeable_facts((&tenant, &artifact, head), until).next().is_some()
     }
 }

@@ -98,6 +98,8 @@ pub(crate) struct Shared {
     /// Set by the writer when a tombstone from before that cut-off arrives.
     pub(crate) has_late_tombstone: AtomicBool,
     pub(crate) compactions: Compactions,
+    /// The closed time that was stored last since the store was opened, in nanoseconds since 1970.
+    pub(crate) closed_time: AtomicU64,
     /// Whether the store has the current format. Only the writer sets it.
     pub(crate) is_upgraded: AtomicBool,
     /// Tells whether no member runs the previous release.
@@ -143,6 +145,7 @@ impl Shared {
             purge_progress: AtomicU64::new(0),
             purged_until: AtomicU64::new(0),
             has_late_tombstone: AtomicBool::new(false),
+            closed_time: AtomicU64::new(0),
             is_upgraded: AtomicBool::new(false),
             upgrade_gate: OnceLock::new(),
             compactions,
@@ -214,6 +217,10 @@ impl Shared {
 
     pub(crate) fn may_upgrade(&self) -> bool {
         self.upgrade_gate.get().is_some_and(|is_allowed| is_allowed())
+    }
+
+    pub(crate) fn closed_time(&self) -> UnixNanos {
+        UnixNanos::new(self.closed_time.load(Ordering::SeqCst))
     }
 
     pub(crate) fn purged_until(&self) -> UnixNanos {

@@ -1,10 +1,11 @@
 //! The upgrade of a store to the [current format](crate::format::CURRENT), while it runs.
 //!
-//! Until no member runs the previous release, a store keeps the previous format: it stores and derives only what that release does, so all
-//! members give the same versions, and the node can go back. The writer raises the format before the first write after that, or
-//! when a peer sends a fact that needs it. An empty store waits for a write, because it may yet join members of the previous release.
+//! Until no member runs the previous release, a store keeps the previous format: it records no acceptances, so all members give the same
+//! versions, and the node can go back. The writer raises the format before the first write after that, or when a peer sends a fact that
+//! needs it. An empty store waits for a write, because it may yet join members of the previous release. No stored row changes.
 //!
-//! The writer then goes through all heads once. It corrects the ages of repeated statuses, and counts what quotas leave out.
+//! A store that had format 8 or an earlier one also has its heads upgraded, once. The writer corrects the ages of repeated statuses, and
+//! counts what quotas leave out.
 
 use std::ops::RangeInclusive;
 use std::sync::atomic::Ordering;
@@ -13,9 +14,7 @@ use std::time::Duration;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::record::v7::{self, StoredUpgrade};
 
-use crate::engine::Table;
 use crate::error::{ReadError, WriteError};
-use crate::format::Format;
 use crate::projection::commit::request::Work;
 use crate::projection::layout;
 use crate::projection::projections::Projections;
@@ -54,13 +53,15 @@ impl Projections {
     /// # Errors
     /// See [`WriteError`]. The next call continues.
     pub async fn upgrade(&self) -> Result<bool, WriteError> {
-        while !self.is_upgraded() || self.stored_upgrade()?.next_head.is_some() {
-            if !self.is_upgraded() && (!self.shared.may_upgrade() || self.fingerprint()?.count == 0) {
-                return Ok(false);
-            }
+        while self.is_upgrade_due()? {
             self.write_durably(Work::Upgrade).await?;
         }
-        Ok(true)
+        Ok(self.is_upgraded())
+    }
+
+    fn is_upgrade_due(&self) -> Result<bool, ReadError> {
+        let may_raise = !self.is_upgraded() && self.shared.may_upgrade() && self.fingerprint()?.count > 0;
+        Ok(may_raise || self.stored_upgrade()?.next_head.is_some())
     }
 
     /// Calls [`Projections::upgrade`] until the upgrade is complete.
@@ -77,11 +78,7 @@ impl Projections {
         }
     }
 
-    /// A store that was opened in an earlier format has all its heads ahead until the row is there. After a failed sync, it is missing for a while.
     fn stored_upgrade(&self) -> Result<StoredUpgrade, ReadError> {
-        match self.engine.get(Table::Meta, layout::UPGRADE)? {
-            Some(row) => Ok(v7::decode_upgrade(&row)?),
-            None => Ok(StoredUpgrade { next_head: (self.format != Format::CURRENT).then(Vec::new), corrected: None }),
-        }
+        layout::read_meta(&*self.engine, layout::UPGRADE, v7::decode_upgrade)
     }
 }

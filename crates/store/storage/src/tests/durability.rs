@@ -249,7 +249,7 @@ fn a_directory_that_cannot_be_made_is_a_clear_error() {
 #[tokio::test]
 async fn a_feed_page_waits_until_the_removal_of_a_fact_is_durable() {
     let (engine, gate) = gated();
-    crate::format::label_previous(&*engine, StoredIdentity { node: NodeId::new(7), incarnation: 9 }).unwrap();
+    crate::format::prepare_for_writes(&*engine, StoredIdentity { node: NodeId::new(7), incarnation: 9 }).unwrap();
     let store = Fixture::on(Arc::clone(&engine) as Arc<dyn Engine>);
     let retire = || store.projections.retire(&store.tenant, artifact("spec"), Expectation::Any, author());
     store.accept(draft("spec", "t-1", "draft")).await;

@@ -53,7 +53,7 @@ async fn each_released_format_is_opened_and_only_labelling_changes_it() {
         assert_eq!(opened_format(), CURRENT, "a new store");
         set_format(&engine, format);
         assert_eq!([opened_format(), opened_format()], [format; 2]);
-        crate::format::label_previous(&engine, fresh).unwrap();
+        crate::format::prepare_for_writes(&engine, fresh).unwrap();
         assert_eq!(opened_format(), format.max(PREVIOUS));
     }
 }

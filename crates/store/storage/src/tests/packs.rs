@@ -206,7 +206,7 @@ fn an_entry_older_than_the_spilled_ones_goes_to_the_history_table() {
 #[tokio::test]
 async fn a_version_1_artifact_stays_readable_and_writable() {
     let engine = Memory::new();
-    crate::format::label_previous(&engine, StoredIdentity { node: NodeId::new(7), incarnation: 9 }).unwrap();
+    crate::format::prepare_for_writes(&engine, StoredIdentity { node: NodeId::new(7), incarnation: 9 }).unwrap();
     let store = Fixture::on(Arc::new(engine.clone()));
     store.accept(draft("a-0", "hidden", "x")).await;
     store.projections.retire(&store.tenant, artifact("a-0"), Expectation::Any, author()).await.unwrap();

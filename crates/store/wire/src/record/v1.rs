@@ -1,13 +1,13 @@
 //! Version 1 of the stored records.
 //!
 //! For each: the type as `domain` or the store knows it, and a pair of functions that write and read its bytes. Those of facts
-//! also write and read the versions from [3](super::v3) to [7](super::v7).
+//! also write and read the versions from [3](super::v3) to [8](super::v8).
 
 mod horizon;
 
 use plimsoll_domain::id::{ArtifactId, NodeId, Status, TenantId, TransitionId};
 use plimsoll_domain::projection::{
-    Body, Fact, FactHash, FactKey, Fingerprint, Metadata, ProducedRef, Projection, RefDraft, RefKey, RefState,
+    Body, Decisions, Fact, FactHash, FactKey, Fingerprint, Metadata, ProducedRef, Projection, RefDraft, RefKey, RefState,
     RefsDigest, Registers, Resolution, Transition, Winner,
 };
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
@@ -18,8 +18,7 @@ use super::v3::{self, FactV3};
 use super::v4::{self, FactV4};
 use super::v5::{self, FactV5};
 use super::v6::{self, FactV6};
-use super::v7;
-use super::{RecordError, decode, decode_first, decode_start, decode_tail, encode, schema_of};
+use super::{RecordError, decode, decode_first, decode_start, decode_tail, encode, schema_of, v7, v8};
 use crate::compact;
 
 pub use horizon::*;
@@ -205,6 +204,7 @@ impl TryFrom<HeadV1<'_>> for StoredHead {
             refs: RefsDigest { sum: head.refs_sum, count: head.refs_count },
             registers: Registers::default(),
             has_undo_marks: false,
+            decisions: Decisions::default(),
         };
         Ok(Self { projection, sequence: head.sequence })
     }
@@ -260,6 +260,12 @@ impl From<RefV1<'_>> for RefDraft {
 }
 
 pub fn encode_fact(tenant: &TenantId, fact: &Fact) -> Vec<u8> {
+    let mut record = encode_without_acceptances(tenant, fact);
+    v8::wrap_fact(&mut record, fact);
+    record
+}
+
+fn encode_without_acceptances(tenant: &TenantId, fact: &Fact) -> Vec<u8> {
     let body = match &fact.body {
         Body::Transition(transition) if fact.is_remainder => {
             BodyV1::Remainder { artifact: transition.artifact.as_str(), id: transition.id.as_str() }
@@ -294,6 +300,13 @@ pub fn encode_fact(tenant: &TenantId, fact: &Fact) -> Vec<u8> {
 }
 
 pub fn decode_fact(value: &[u8]) -> Result<StoredFact, RecordError> {
+    let (inner, added) = v8::unwrap(value)?;
+    let mut stored = decode_without_acceptances(inner)?;
+    added.map_or(Ok(()), |added| v8::add_to_fact(added, &mut stored.fact))?;
+    Ok(stored)
+}
+
+fn decode_without_acceptances(value: &[u8]) -> Result<StoredFact, RecordError> {
     let mut since = None;
     let mut amended = None;
     let mut repeats = v7::RepeatsV7::default();
@@ -358,6 +371,7 @@ pub fn decode_fact(value: &[u8]) -> Result<StoredFact, RecordError> {
 
 /// Reads the first fields of a fact, which are the same in all versions.
 fn decode_start_of_fact<'a, Fields: Deserialize<'a>>(value: &'a [u8]) -> Result<Fields, RecordError> {
+    let (value, _) = v8::unwrap(value)?;
     match schema_of(value) {
         Some(schema @ v3::SCHEMA..=v7::SCHEMA) => decode_first(schema, value),
         _ => decode_first(SCHEMA, value),

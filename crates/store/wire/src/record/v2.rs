@@ -19,6 +19,7 @@ use super::v4::{self, HeadV4};
 use super::v5::{self, EncodedHeadV5, HeadV5};
 use super::v6;
 use super::v7::{self, HeadV7};
+use super::v8;
 use super::{FORMAT_FRAMES, RecordError, body_of, decode, decode_start, encoded, is_v1, schema_of, write};
 
 const SCHEMA: u8 = 2;
@@ -117,13 +118,18 @@ impl TryFrom<FactLocationV2> for FactLocation {
     }
 }
 
-/// Writes a head in the oldest version that can hold it: this one, or one from [3](super::v3) to [7](super::v7).
+/// Writes a head in the oldest version that can hold it: this one, or one from [3](super::v3) to [8](super::v8).
 pub fn encode_head(head: &StoredHead) -> Vec<u8> {
     encoded(|value| write_head(head, value))
 }
 
 /// The same, in place of the contents of a buffer.
 pub fn write_head(head: &StoredHead, value: &mut Vec<u8>) {
+    write_without_decisions(head, value);
+    v8::wrap_head(value, &head.projection);
+}
+
+fn write_without_decisions(head: &StoredHead, value: &mut Vec<u8>) {
     let refs = match &head.refs {
         StoredRefs::Here(refs) => Some(refs.iter().map(|(key, state)| RefRowV1::of(key, state)).collect()),
         StoredRefs::Apart => None,
@@ -191,6 +197,7 @@ pub fn scan_head(value: &[u8]) -> Result<ScannedHead<'_>, RecordError> {
     if is_v1(value) {
         return Ok(ScannedHead { base: v1::decode_head(value)?.into(), named: None });
     }
+    let (value, decisions) = v8::unwrap(value)?;
     let mut run = None;
     let (HeadV2 { head, history_apart, recent, refs }, times, metadata, named) = match schema_of(value) {
         Some(v7::SCHEMA) => {
@@ -234,6 +241,9 @@ pub fn scan_head(value: &[u8]) -> Result<ScannedHead<'_>, RecordError> {
     }
     if let Some(named) = named {
         named.add_since_to(&mut head.projection)?;
+    }
+    if let Some(decisions) = decisions {
+        v8::add_to_head(decisions, &mut head.projection)?;
     }
     let places = head.history.apart.into_iter().chain(head.history.recent.iter().map(|(place, _)| *place));
     if !places.is_sorted_by(|one, next| one < next) {

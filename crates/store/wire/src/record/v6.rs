@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::stamp::StampV1;
 use super::v5::sorted;
-use super::{RecordError, decode, encode};
+use super::{RecordError, decode};
 
 pub const SCHEMA: u8 = 6;
 
@@ -129,11 +129,7 @@ impl<'a> RepeatsV6<'a> {
     }
 }
 
-/// Earlier releases never read the rows with this record, so it needs no newer format of the store.
-pub fn encode_repeats(repeats: &Repeats) -> Vec<u8> {
-    encode(SCHEMA, &RepeatsV6::of(repeats))
-}
-
+/// Reads a row that was written before format 9. Since then a fact carries its repeats.
 pub fn decode_repeats(value: &[u8]) -> Result<Repeats, RecordError> {
     decode::<RepeatsV6<'_>>(SCHEMA, value)?.read()
 }

@@ -10,13 +10,13 @@ use std::sync::Arc;
 use byteview::ByteView;
 use plimsoll_domain::id::{ArtifactId, TenantId, TransitionId};
 use plimsoll_domain::projection::{
-    Body, Fact, FactKey, History, IdScope, Merged, Metadata, Place, Purge, RefKey, RefRows, RefState, Repeats,
+    Body, Fact, FactKey, History, IdScope, Merged, Metadata, Place, Projection, Purge, RefKey, RefRows, RefState,
     Transition,
 };
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 use plimsoll_wire::record::v1::{self, StoredFact};
 use plimsoll_wire::record::v2::{self, FactLocation, StoredHead, StoredHistory, StoredRefs};
-use plimsoll_wire::record::v6;
+use plimsoll_wire::record::v8::{self, StoredConflict};
 
 use crate::engine::{Batch, Direction, Engine, KeyRange, Table, overlay};
 use crate::error::ReadError;
@@ -95,6 +95,15 @@ impl Staging {
         let record = ByteView::new(&self.record);
         self.put(Table::Head, key, record.clone());
         record
+    }
+
+    /// Keeps an artifact in the index of lost decisions for as long as it has any. `had_lost` tells whether it is there now.
+    pub(super) fn put_conflict(&mut self, head_key: &[u8], had_lost: bool, projection: &Projection) {
+        match StoredConflict::of(projection) {
+            Some(conflict) => self.put(Table::Meta, layout::lost(head_key), v8::encode_conflict(conflict)),
+            None if had_lost => self.remove(Table::Meta, layout::lost(head_key)),
+            None => {}
+        }
     }
 
     fn put_location(&mut self, table: Table, key: impl Into<ByteView>, location: FactLocation) {
@@ -266,20 +275,15 @@ impl Staging {
             .map(move |location: Result<FactLocation, ReadError>| Ok(self.fact_at(location?)?.fact))
     }
 
-    /// Those of them that a purge with this cutoff removes, or reduces if it may, and the remainders that none has passed yet. All lie before the deletion, so the history after it is
+    /// Those of them that a purge with this cutoff removes or reduces, and the remainders that none has passed yet. All lie before the deletion, so the history after it is
     /// not read.
     pub(crate) fn purgeable_facts(
         &self,
         (tenant, artifact, head): (&TenantId, &ArtifactId, &StoredHead),
         until: UnixNanos,
-        may_reduce: bool,
     ) -> impl Iterator<Item = Result<Fact, ReadError>> {
         let floor = head.projection.floor();
-        let changes = move |fact: &Fact| match head.projection.purge_of(fact, until) {
-            Purge::Keep => false,
-            Purge::Remove => true,
-            Purge::Reduce => may_reduce,
-        };
+        let changes = move |fact: &Fact| head.projection.purge_of(fact, until) != Purge::Keep;
         self.facts_of(tenant, artifact, &head.history, head.purged_up_to)
             .take_while(move |fact| fact.as_ref().map_or(true, |fact| Some(fact.place()) <= floor))
             .filter(move |fact| fact.as_ref().map_or(true, changes))
@@ -439,7 +443,7 @@ impl Staging {
     }
 
     /// The rows that keep what the join of two facts of one artifact drops: the content that lost to another one under the same transition
-    /// id, and the authors of the repeats that have changed a transition. Only this node has these rows.
+    /// id. Only this node has these rows.
     pub(super) fn rows_for_join(
         &self,
         tenant: &TenantId,
@@ -457,13 +461,6 @@ impl Staging {
         }
         if let Some(lost) = merged.lost_of(known, arriving) {
             rows.extend(self.reuse(tenant, &merged.fact, &lost)?);
-        }
-        let repeats = Repeats::between(known, arriving);
-        // Until the store is upgraded, a fact cannot carry its repeats.
-        if !merged.conflict && !repeats.is_empty() && merged.fact.repeats.is_none() {
-            let key = layout::repeats(tenant, &transition.artifact, &transition.id);
-            let earlier = self.get(Table::Meta, &key)?.map(|row| v6::decode_repeats(&row)).transpose()?;
-            rows.push((key, v6::encode_repeats(&repeats.join(earlier.unwrap_or_default()))));
         }
         Ok(rows)
     }

@@ -15,8 +15,12 @@
 //! or sync, every request is refused until the syncer has recovered the engine: see [`Disk`]. A write that was decided but not answered has
 //! an unknown outcome for its caller, and is there after the recovery.
 
+mod group;
+mod purge_step;
+mod upgrade_step;
+
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::future::ready;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -24,27 +28,29 @@ use std::sync::mpsc::sync_channel;
 use std::thread;
 use std::time::Duration;
 
-use byteview::ByteView;
-use indexmap::IndexMap;
 use plimsoll_domain::clock::{Clock, DriftExceeded};
 use plimsoll_domain::coverage::{self, Mark};
 use plimsoll_domain::id::{ArtifactId, Author, NodeId, TenantId};
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::projection::{
-    Body, Effect, Expectation, Fact, FactHash, FactKey, Fingerprint, History as _, IdScope, Merge, Projection,
-    Provenance, Purge, PurgeCheck, RefRows, Refusal, Repeats, Signature, Submission, Token, Transition, Verdict,
-    Winner, judge,
+    Acceptance, Body, Effect, Expectation, Fact, FactHash, FactKey, Fingerprint, History as _, IdScope, Merge, Projection,
+    Provenance, PurgeCheck, RefRows, Refusal, Repeats, Signature, Submission, Token, Transition, Verdict,
+    judge,
 };
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 use plimsoll_wire::record::v1::{self, StoredFact, StoredIdentity, StoredRemoval, StoredUsage, StoredWatermark};
 use plimsoll_wire::record::v2::{self, StoredHead};
 use plimsoll_wire::record::v7::{self, StoredUpgrade};
+use plimsoll_wire::record::v8;
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
 
+use self::group::{Change, Group, Room};
+use self::purge_step::PurgeStep;
+use self::upgrade_step::UpgradeStep;
 use crate::engine::{Batch, Engine, EngineError, Table, block_on};
 use crate::error::{Fence, ReadError, StoreFailure, WriteError};
-use crate::format::{self, Format};
+use crate::format::Format;
 use crate::options::Options;
 use crate::projection::commit::caches::{self, Heads, KeptMentions, KeyFilter};
 use crate::projection::commit::disk::Disk;
@@ -52,13 +58,13 @@ use crate::projection::commit::queue::{Budget, GROUP_TIME_MAX, Queue, weight_of}
 use crate::projection::commit::request::{
     Accepted, Delivery, Outcome, RepairOrder, Request, Target, Work, latest_time,
 };
-use crate::projection::commit::staging::{Known, LocalRow, LocatedFact, Removal, Staging, retired_with_history};
+use crate::projection::commit::staging::{Known, LocalRow, LocatedFact, Removal, Staging};
 use crate::projection::commit::syncer::{Committed, Decided, Syncer, answer_failed, fail};
 use crate::projection::compaction_schedule::Compactions;
 use crate::projection::cursor_cache::CursorEntry;
 use crate::projection::layout;
 use crate::projection::range_fingerprints::{CheckpointWhen, FactChange, RangeFingerprints};
-use crate::projection::shared::{Changed, Hasher, Shared};
+use crate::projection::shared::{Changed, Shared};
 
 /// The most groups that are committed and not yet synced: one at the disk, one that waits for it, so that neither stage
 /// waits for the other unless it is the slower one.
@@ -78,12 +84,6 @@ const FILTER_SHARE: u64 = 16;
 
 /// The least number of facts from one mark of the log to the next: a page of the feed.
 const FACTS_BETWEEN_MARKS: u64 = 1_000;
-
-/// The most transitions in one step of a purge: clients' writes wait meanwhile.
-const TRANSITIONS_MAX: usize = 1_024;
-
-/// The most artifacts in one step of the upgrade, for the same reason.
-const UPGRADED_HEADS_MAX: usize = 512;
 
 /// The most refs of one artifact: few enough for one answer to list, and one tombstone to remove, quickly.
 pub const ARTIFACT_REFS_MAX: u64 = 10_000;
@@ -116,35 +116,11 @@ pub struct Writer {
     pub(crate) fingerprint: Fingerprint,
     /// The row [`layout::COMPACTION_NEEDED`].
     compactions_needed: u64,
-    /// The row [`layout::UPGRADE`]. `None` while the store has an earlier format.
-    upgrade: Option<StoredUpgrade>,
-
-    // The remaining fields describe the group that is being decided.
-    now: UnixNanos,
-    /// When the current request arrived, if it has posts with times. Otherwise it is `now`.
-    arrived_at: UnixNanos,
-    room: Room,
-    fence: Option<Fence>,
-    staging: Staging,
-    /// By key of [`layout::head`]. The order of this map does not depend on its hashes, so a simulation repeats on any machine.
-    changed: IndexMap<ByteView, Change, Hasher>,
-    changed_usages: BTreeSet<TenantId>,
-    fact_changes: Vec<FactChange>,
-    /// The oldest tombstone that has deleted an artifact with history.
-    oldest_retirement: Option<UnixNanos>,
-}
-
-/// Whether the data disk has room for new facts. Without room, retries of accepted writes are still answered.
-#[derive(Debug, Clone, Copy)]
-enum Room {
-    Ample,
-    Short { reserve_bytes: u64 },
-}
-
-/// An artifact's state after a group.
-struct Change {
-    token: Token,
-    head: StoredHead,
+    /// The row [`layout::FORMAT`].
+    format: Format,
+    /// The row [`layout::UPGRADE`].
+    upgrade: StoredUpgrade,
+    group: Group,
 }
 
 /// A group that is decided, and not committed yet.
@@ -178,6 +154,8 @@ impl Writer {
         shared.is_upgraded.store(format == Format::CURRENT, Ordering::SeqCst);
         let disk = Arc::new(Disk::new(engine, sequence));
         let filter_bytes = options.head_cache_bytes / FILTER_SHARE;
+        let filter = KeyFilter::new(filter_bytes, fingerprint.count);
+        let staging = Staging::over(&(Arc::clone(&disk) as _)).with_filter(filter);
         Ok(Self {
             node: identity.node,
             queue,
@@ -193,17 +171,9 @@ impl Writer {
             mentions: KeptMentions::default(),
             fingerprint,
             compactions_needed: shared.compactions.needed(),
-            upgrade: (format == Format::CURRENT).then_some(upgrade),
-            now: UnixNanos::default(),
-            arrived_at: UnixNanos::default(),
-            room: Room::Ample,
-            fence: None,
-            staging: Staging::over(&(Arc::clone(&disk) as _))
-                .with_filter(KeyFilter::new(filter_bytes, fingerprint.count)),
-            changed: IndexMap::with_hasher(shared.hasher.clone()),
-            changed_usages: BTreeSet::new(),
-            fact_changes: Vec::new(),
-            oldest_retirement: None,
+            format,
+            upgrade,
+            group: Group::new(staging, shared.hasher.clone()),
             options,
             disk,
             shared: Arc::new(shared),
@@ -271,7 +241,7 @@ impl Writer {
 
     /// Waits for requests, and rebuilds the range fingerprints and the filter of keys while there are none. `false` once the store is closed.
     async fn wait_for_requests(&mut self) -> bool {
-        while (self.shared.fingerprints.is_behind() || self.staging.is_loading_filter()) && self.is_idle() {
+        while (self.shared.fingerprints.is_behind() || self.group.staging.is_loading_filter()) && self.is_idle() {
             self.work_between_groups();
         }
         self.queue.fill().await
@@ -282,13 +252,13 @@ impl Writer {
         let shared = Arc::clone(&self.shared);
         let _writing = shared.writing.begin();
         self.update_fingerprints(CheckpointWhen::Due);
-        if !self.staging.is_loading_filter() {
+        if !self.group.staging.is_loading_filter() {
             return;
         }
         // The filter must not read an engine that is being recovered.
         let _write_lock = self.disk.write_lock();
         if self.shared.failure().is_none() {
-            self.staging.load_filter_slice();
+            self.group.staging.load_filter_slice();
         }
     }
 
@@ -390,18 +360,17 @@ impl Writer {
 
     /// Reads the time, the free space and the fence that hold for all writes of the next group.
     pub(crate) fn begin_group(&mut self) {
-        self.room = self.measure_room();
-        self.now = (self.options.wall_clock)();
-        self.fence = self.shared.fence();
-        self.mentions.trim(self.now);
+        let room = self.measure_room();
+        self.group.begin((self.options.wall_clock)(), room, self.shared.fence());
+        self.mentions.trim(self.group.now);
     }
 
     /// Decides the writes of a request in their order, and takes them out of it, until the group's budget is spent.
     fn decide(&mut self, request: &mut Request, budget: &mut Budget) -> Completion {
         let Request { work, outcomes, arrived_at, .. } = request;
-        self.arrived_at = arrived_at.map_or(self.now, |arrived_at| arrived_at.min(self.now));
-        if self.upgrade.is_none() && work.writes() > 0 && self.shared.may_upgrade() {
-            self.raise_format();
+        self.group.arrived_at = arrived_at.map_or(self.group.now, |arrived_at| arrived_at.min(self.group.now));
+        if work.writes() > 0 {
+            self.raise_format_if_allowed();
         }
         match work {
             Work::Submit(tenant, author, posts, series) => {
@@ -446,17 +415,17 @@ impl Writer {
                 budget.spend(rows.len().max(1));
                 for (key, row) in rows.drain(..) {
                     match row {
-                        Some(row) => self.staging.put(Table::Meta, key, row),
-                        None => self.staging.remove(Table::Meta, key),
+                        Some(row) => self.group.staging.put(Table::Meta, key, row),
+                        None => self.group.staging.remove(Table::Meta, key),
                     }
                 }
             }
             Work::Purge(until, artifacts) => {
-                *outcomes = self.purge(*until, artifacts);
+                outcomes.extend(PurgeStep::new(self, *until).run(artifacts).err().map(Err));
                 budget.spend(usize::MAX);
             }
             Work::Upgrade => {
-                outcomes.extend(self.continue_upgrade(budget).err().map(Err));
+                outcomes.extend(UpgradeStep::new(self).run(budget).err().map(Err));
                 budget.spend(usize::MAX);
             }
             Work::NeedCompaction => {
@@ -469,26 +438,26 @@ impl Writer {
 
     /// Ends the group: the batch to commit, and what it changes.
     pub(crate) fn finish_group(&mut self) -> Decision {
-        for tenant in std::mem::take(&mut self.changed_usages) {
-            self.staging.put(Table::Meta, layout::usage(&tenant), v1::encode_usage(self.usages[&tenant]));
+        for tenant in std::mem::take(&mut self.group.changed_usages) {
+            self.group.staging.put(Table::Meta, layout::usage(&tenant), v1::encode_usage(self.usages[&tenant]));
         }
-        let fact_changes = std::mem::take(&mut self.fact_changes);
-        if self.changed.is_empty() && fact_changes.is_empty() {
-            return Decision { batch: self.staging.take_batch(), changed: Changed::new(), fact_changes };
+        let fact_changes = std::mem::take(&mut self.group.fact_changes);
+        if self.group.changed.is_empty() && fact_changes.is_empty() {
+            return Decision { batch: self.group.staging.take_batch(), changed: Changed::new(), fact_changes };
         }
         self.keep_clock();
         self.mark_log();
-        let mut changed = Changed::with_capacity(self.changed.len());
-        for (key, Change { token, head }) in self.changed.drain(..) {
-            let record = self.staging.put_head(key.clone(), &head);
+        let mut changed = Changed::with_capacity(self.group.changed.len());
+        for (key, Change { token, head }) in self.group.changed.drain(..) {
+            let record = self.group.staging.put_head(key.clone(), &head);
             self.heads.insert(key.clone(), record.clone());
             changed.push((key, CursorEntry::of(token, &head), record));
         }
         // An index of lists compares its rows faster if it gets new ids in their order.
         changed.sort_unstable_by(|(one, ..), (other, ..)| one[..].cmp(other));
-        self.staging.put(Table::Meta, layout::SEQUENCE, v1::encode_number(self.sequence));
-        self.staging.put(Table::Meta, layout::FINGERPRINT, v1::encode_fingerprint(self.fingerprint));
-        Decision { batch: self.staging.take_batch(), changed, fact_changes }
+        self.group.staging.put(Table::Meta, layout::SEQUENCE, v1::encode_number(self.sequence));
+        self.group.staging.put(Table::Meta, layout::FINGERPRINT, v1::encode_fingerprint(self.fingerprint));
+        Decision { batch: self.group.staging.take_batch(), changed, fact_changes }
     }
 
     /// Commits a decided group; it is durable only after the next sync. If the disk fails, recovery writes it.
@@ -503,12 +472,11 @@ impl Writer {
             committed = committed.and(self.disk.commit(batch));
         }
         self.shared.fingerprints.apply(fact_changes);
-        // After the commit, so that whoever sees it also finds the row which says how far the upgrade has come.
-        self.shared.is_upgraded.store(self.upgrade.is_some(), Ordering::SeqCst);
+        self.shared.is_upgraded.store(self.format == Format::CURRENT, Ordering::SeqCst);
         self.shared.compactions.set_needed(self.compactions_needed);
         // After the commit: a purge that begins later than this sees the heads itself.
         let until = self.shared.purged_until();
-        if self.oldest_retirement.take().is_some_and(|at| at <= until) {
+        if self.group.oldest_retirement.take().is_some_and(|at| at <= until) {
             self.shared.has_late_tombstone.store(true, Ordering::SeqCst);
         }
         (changed, committed)
@@ -531,12 +499,9 @@ impl Writer {
         author: &Author,
         submission: Submission,
     ) -> Result<Accepted, WriteError> {
-        self.check_fence()?;
-        let needs_upgrade = self.upgrade.is_none() && submission.transition.opens_ref_without_status();
-        let callback =
-            needs_upgrade.then(|| submission.transition.as_callback().ok_or(WriteError::UpgradeNeeded)).transpose()?;
+        self.group.check_fence()?;
         let known =
-            self.staging.known_transition(tenant, &submission.transition.artifact, &submission.transition.id)?;
+            self.group.staging.known_transition(tenant, &submission.transition.artifact, &submission.transition.id)?;
         let known = match submission.id_scope {
             IdScope::Tenant => known.in_artifact.or(known.elsewhere),
             IdScope::Artifact => known.in_artifact,
@@ -551,16 +516,20 @@ impl Writer {
         {
             return Ok(Accepted::unchanged(&head.projection, &known.fact));
         }
-        self.check_room()?;
+        self.group.check_room()?;
         if verdict == Verdict::Accept {
             self.check_no_stamp_ahead(&submission, &head.projection)?;
             self.check_quota(tenant, head.projection.refs.count + new_refs(&submission.transition, &rows))?;
         }
         self.observe_times(&submission)?;
+        let by_person = submission.is_of_person();
         let Submission { transition, occurred_at, .. } = submission;
-        let transition = callback.unwrap_or(transition);
         let provenance = Some(Provenance { author: author.clone(), previous_tombstone: None });
-        let fact = Fact { occurred_at, provenance, id_scope, ..Fact::new(Body::Transition(transition), self.stamp()) };
+        let mut fact = Fact { occurred_at, provenance, id_scope, ..Fact::new(Body::Transition(transition), self.stamp()) };
+        if verdict == Verdict::Accept {
+            let acceptance = self.acceptance_of(&fact, &head.projection);
+            fact.acceptances = acceptance.map(|acceptance| Acceptance { by_person, ..acceptance }).into_iter().collect();
+        }
         let accepted = self.admit(tenant, &fact, known, head, rows)?;
         Ok(Accepted { repeated: verdict == Verdict::Backdate, ..accepted })
     }
@@ -573,7 +542,7 @@ impl Writer {
         expectation: &Expectation,
         author: Author,
     ) -> Result<Accepted, WriteError> {
-        self.check_fence()?;
+        self.group.check_fence()?;
         let head = self.head(tenant, artifact)?;
         let token = head.projection.token(artifact);
         let holds = expectation.holds(&head.projection, artifact);
@@ -586,16 +555,17 @@ impl Writer {
         } else if !holds {
             return Err(Refusal::Moved { token }.into());
         }
-        self.check_room()?;
-        let (body, previous_tombstone, older) = if self.upgrade.is_some() {
-            (Body::Deletion(artifact.clone()), None, None)
-        } else {
-            let older = self.staging.known_tombstone(tenant, artifact)?;
-            (Body::Tombstone(artifact.clone()), head.projection.tombstone, older)
-        };
-        let fact =
-            Fact { provenance: Some(Provenance { author, previous_tombstone }), ..Fact::new(body, self.stamp()) };
-        self.admit(tenant, &fact, older, head, RefRows::default())
+        self.group.check_room()?;
+        let provenance = Some(Provenance { author, previous_tombstone: None });
+        let mut fact = Fact { provenance, ..Fact::new(Body::Deletion(artifact.clone()), self.stamp()) };
+        fact.acceptances = self.acceptance_of(&fact, &head.projection).into_iter().collect();
+        self.admit(tenant, &fact, None, head, RefRows::default())
+    }
+
+    /// What is recorded about a new fact. The previous release cannot read it, so there is none until the store is upgraded.
+    fn acceptance_of(&self, fact: &Fact, projection: &Projection) -> Option<Acceptance> {
+        let is_recorded = self.format == Format::CURRENT && fact.is_decision();
+        is_recorded.then(|| projection.acceptance_of(fact, self.shared.closed_time()))
     }
 
     /// Whether an artifact without a status has undone transitions that no deletion hides. They are purged only if it can be deleted.
@@ -606,7 +576,7 @@ impl Writer {
         head: &StoredHead,
     ) -> Result<bool, ReadError> {
         if head.projection.has_undo_marks {
-            let history = self.staging.history_of(tenant, artifact, &head.history, &self.shared.writing);
+            let history = self.group.staging.history_of(tenant, artifact, &head.history, &self.shared.writing);
             for fact in history.between(head.projection.floor(), None) {
                 let fact = fact?;
                 if fact.transition().is_some() && fact.is_undone() && !fact.is_remainder {
@@ -617,14 +587,8 @@ impl Writer {
         Ok(false)
     }
 
-    /// A write that was queued before the fence is refused too. A node that leaves hands over what it has once a later request is durable,
-    /// and that request can overtake the write.
-    fn check_fence(&self) -> Result<(), WriteError> {
-        self.fence.map_or(Ok(()), |fence| Err(WriteError::Fenced(fence)))
-    }
-
     fn stamp(&mut self) -> Timestamp {
-        self.clock.stamp(self.now)
+        self.clock.stamp(self.group.now)
     }
 
     /// Moves the clock past the times of a post, so that its timestamp is later than both. If either is too far ahead, nothing moves.
@@ -633,7 +597,7 @@ impl Writer {
     /// is near enough by now: it would put the clock ahead for all clients.
     fn observe_times(&mut self, submission: &Submission) -> Result<(), WriteError> {
         let Some((time, field)) = latest_time(submission) else { return Ok(()) };
-        let now = if time <= self.now { self.now } else { self.arrived_at };
+        let now = if time <= self.group.now { self.group.now } else { self.group.arrived_at };
         let told = Timestamp { time, node: self.clock.node() };
         let observed = self.clock.observe_told(now, told);
         let clock_lag = &self.options.clock_lag;
@@ -644,7 +608,7 @@ impl Writer {
     fn check_no_stamp_ahead(&self, submission: &Submission, projection: &Projection) -> Result<(), WriteError> {
         let status_at = projection.winner.as_ref().map(|winner| winner.place.time());
         let latest = status_at.max(projection.tombstone.map(|tombstone| tombstone.time));
-        let is_ahead = latest.is_some_and(|latest| latest.since(self.now) > self.options.stamps_ahead_max());
+        let is_ahead = latest.is_some_and(|latest| latest.since(self.group.now) > self.options.stamps_ahead_max());
         if is_ahead && submission.occurred_at.is_some() { Err(WriteError::Fenced(Fence::Ahead)) } else { Ok(()) }
     }
 
@@ -670,10 +634,10 @@ impl Writer {
     /// Fails with [`WriteError::NotProjected`] if the selected fact is gone. A fact that has replaced it is later in the log, where the
     /// repair finds it again.
     fn repair(&mut self, tenant: &TenantId, order: &RepairOrder, target: &Target) -> Result<Accepted, WriteError> {
-        self.check_fence()?;
+        self.group.check_fence()?;
         let known = match &target.transition {
-            Some(id) => self.staging.known_transition(tenant, &target.artifact, id)?.in_artifact,
-            None => self.staging.known_deletion(tenant, &target.artifact, target.first)?,
+            Some(id) => self.group.staging.known_transition(tenant, &target.artifact, id)?.in_artifact,
+            None => self.group.staging.known_deletion(tenant, &target.artifact, target.first)?,
         };
         let known = known.filter(|known| known.fact.first == target.first && !known.fact.is_remainder);
         let known = known.ok_or(WriteError::NotProjected)?;
@@ -682,7 +646,7 @@ impl Writer {
         if !order.stamps(effect) || (effect == Effect::Unchanged && self.rules_out_purge(&known.fact, &head)) {
             return Ok(Accepted::unchanged(&head.projection, &known.fact));
         }
-        self.check_room()?;
+        self.group.check_room()?;
         let signature = Signature { stamp: self.stamp(), author: order.author.clone() };
         let amended = order.repair.apply(&known.fact, signature);
         self.admit(tenant, &amended, Some(known), head, rows)
@@ -692,7 +656,7 @@ impl Writer {
     /// due, and it was never undone. A redo must leave such a fact unmarked, because a mark could also mean that it was undone for a while.
     fn rules_out_purge(&self, fact: &Fact, head: &StoredHead) -> bool {
         let retention = self.options.retention;
-        let cutoff = self.shared.purge_cutoff(self.now, retention);
+        let cutoff = self.shared.purge_cutoff(self.group.now, retention);
         head.projection.tombstone.filter(|_| !head.projection.hides(fact.place())).is_some_and(|deletion| {
             let mut check = PurgeCheck::new(&head.projection, deletion, cutoff, retention);
             let is_due = check.may_be_purged();
@@ -755,21 +719,21 @@ impl Writer {
     /// offered again. A new incarnation starts at 0.
     fn note_watermark(&mut self, peer: NodeId, after: u64, reached: StoredWatermark) -> Result<(), ReadError> {
         let key = layout::watermark(peer);
-        let stored = self.staging.get(Table::Meta, &key)?.map(|value| v1::decode_watermark(&value)).transpose()?;
+        let stored = self.group.staging.get(Table::Meta, &key)?.map(|value| v1::decode_watermark(&value)).transpose()?;
         let before = match stored {
             Some(stored) if stored.incarnation == reached.incarnation => stored.sequence,
             _ => 0,
         };
         if after <= before && reached.sequence > before {
-            self.staging.put(Table::Meta, key, v1::encode_watermark(reached));
+            self.group.staging.put(Table::Meta, key, v1::encode_watermark(reached));
         }
         Ok(())
     }
 
     fn receive_fact(&mut self, tenant: &TenantId, fact: &Fact) -> Result<Accepted, WriteError> {
         self.observe(fact.last)?;
-        let Known { in_artifact: known, elsewhere } = self.staging.known_fact(tenant, fact)?;
-        if self.upgrade.is_none() && v7::is_needed_for(fact) {
+        let Known { in_artifact: known, elsewhere } = self.group.staging.known_fact(tenant, fact)?;
+        if self.format != Format::CURRENT && v8::is_needed_for(fact) {
             self.raise_format();
         }
         let stored = known.as_ref().map(|known| &known.fact);
@@ -779,8 +743,7 @@ impl Writer {
         if stored.map_or_else(|| fact.place().time() <= until, |stored| stored.is_remainder) {
             let projection = self.head(tenant, fact.artifact())?.projection;
             match projection.unpurged_part(stored, fact, until) {
-                Some(unpurged) if self.upgrade.is_some() => part = unpurged,
-                Some(_) => {}
+                Some(unpurged) => part = unpurged,
                 None => {
                     coverage::hit(Mark::PurgedFactArrived);
                     return Ok(Accepted::unchanged(&projection, fact));
@@ -789,7 +752,7 @@ impl Writer {
         }
         let fact = &*part;
         if known.as_ref().is_none_or(|known| known.fact != *fact) {
-            self.check_room()?;
+            self.group.check_room()?;
         }
         match elsewhere.filter(|_| known.is_none() && fact.id_scope == IdScope::Tenant) {
             None => self.merge(tenant, fact, known),
@@ -828,185 +791,24 @@ impl Writer {
         Ok((head, rows))
     }
 
-    // Purges of deleted artifacts.
-
-    /// Purges artifacts, given by the keys of their heads, up to the limit of a group. Skips those that cannot be read.
-    fn purge(&mut self, until: UnixNanos, artifacts: &[Vec<u8>]) -> Vec<Outcome> {
-        // It takes room before it gives any.
-        if let Err(error) = self.check_room() {
-            return vec![Err(error)];
-        }
-        let mut room = TRANSITIONS_MAX;
-        for (tenant, artifact) in artifacts.iter().filter_map(|key| layout::names_of_head(key)) {
-            if let Err(error) = self.purge_artifact(&tenant, &artifact, until, &mut room) {
-                tracing::error!(%tenant, artifact = artifact.as_str(), %error, "cannot purge a deleted artifact");
-            }
-            if room == 0 {
-                break;
-            }
-        }
-        Vec::new()
-    }
-
-    /// Purges an artifact as long as there is room in the group. Its tombstone hides the purged facts, so wherever this stops it reads
-    /// as before.
-    fn purge_artifact(
-        &mut self,
-        tenant: &TenantId,
-        artifact: &ArtifactId,
-        until: UnixNanos,
-        room: &mut usize,
-    ) -> Result<(), ReadError> {
-        let mut head = self.head(tenant, artifact)?;
-        let facts = self.staging.purgeable_facts((tenant, artifact, &head), until, self.upgrade.is_some());
-        let facts: Vec<Fact> = facts.take(*room).collect::<Result<_, _>>()?;
-        let purged = facts.iter().try_for_each(|fact| {
-            *room -= 1;
-            self.purge_fact(tenant, &mut head, fact, until)
-        });
-        let is_bare =
-            purged.is_ok() && self.staging.facts_of(tenant, artifact, &head.history, None).take(2).count() == 1;
-        if is_bare {
-            head.history.apart = None;
-            head.purged_up_to = None;
-        } else if let Some(last) = facts.last().filter(|_| purged.is_ok() && self.upgrade.is_some()) {
-            // Neither the next step nor the next purge reads the remainders again.
-            head.purged_up_to = if *room == 0 { Some(last.place()) } else { head.projection.floor() };
-        }
-        // Before anything else can fail: the head must not name a removed fact.
-        let token = token_of(&head.projection, artifact);
-        self.change(&layout::head(tenant, artifact), token, head);
-        if is_bare {
-            for (key, _) in self.staging.scan(Table::Meta, &layout::reuses(tenant, artifact))? {
-                self.staging.remove(Table::Meta, key);
-            }
-        }
-        purged
-    }
-
-    fn purge_fact(
-        &mut self,
-        tenant: &TenantId,
-        head: &mut StoredHead,
-        fact: &Fact,
-        until: UnixNanos,
-    ) -> Result<(), ReadError> {
-        if !fact.is_remainder {
-            let remainder = (head.projection.purge_of(fact, until) == Purge::Reduce).then(|| fact.reduced());
-            self.replace(tenant, head, fact, remainder.as_ref())?;
-            self.staging.remove_local_rows(tenant, fact);
-            self.need_compaction();
-            self.shared.purged_transitions.fetch_add(1, Ordering::Relaxed);
-        }
-        self.shared.purge_progress.fetch_add(1, Ordering::Relaxed);
-        Ok(())
-    }
-
     /// Notes that this group removes bytes which have to leave the engine's files: see [`crate::projection::compaction`].
     fn need_compaction(&mut self) {
         self.compactions_needed += 1;
         let count = v1::encode_number(self.compactions_needed);
-        self.staging.put(Table::Meta, layout::COMPACTION_NEEDED, count);
+        self.group.staging.put(Table::Meta, layout::COMPACTION_NEEDED, count);
     }
 
-    // The upgrade to the current format: see [`crate::projection::upgrade`].
-
-    fn raise_format(&mut self) {
-        let upgrade = StoredUpgrade { next_head: (self.fingerprint.count > 0).then(Vec::new), corrected: None };
-        self.staging.put(Table::Meta, layout::FORMAT, v1::encode_number(format::CURRENT));
-        self.keep_upgrade(upgrade);
-        Format::CURRENT.announce();
-    }
-
-    fn keep_upgrade(&mut self, upgrade: StoredUpgrade) {
-        self.staging.put(Table::Meta, layout::UPGRADE, v7::encode_upgrade(&upgrade));
-        self.upgrade = Some(upgrade);
-    }
-
-    /// Upgrades the next artifacts, until the budget is spent: each may have a long history. Skips those that are damaged.
-    fn continue_upgrade(&mut self, budget: &mut Budget) -> Result<(), WriteError> {
-        self.check_room()?;
-        if self.upgrade.is_none() && self.shared.may_upgrade() {
+    /// See [`crate::projection::upgrade`].
+    fn raise_format_if_allowed(&mut self) {
+        if self.format != Format::CURRENT && self.shared.may_upgrade() {
             self.raise_format();
         }
-        let Some(StoredUpgrade { next_head: Some(from), mut corrected }) = self.upgrade.clone() else { return Ok(()) };
-        let stored = self.staging.head_keys(&from).take(UPGRADED_HEADS_MAX + 1);
-        let mut keys: BTreeSet<Vec<u8>> = stored.collect::<Result<_, _>>()?;
-        keys.extend(self.changed.keys().map(|key| key.to_vec()).filter(|key| *key >= from));
-        let mut keys = keys.into_iter().peekable();
-        let mut outcome = Ok(());
-        for _ in 0..UPGRADED_HEADS_MAX {
-            let Some(key) = keys.peek().filter(|_| !budget.is_spent()) else { break };
-            let names = layout::names_of_head(key);
-            match names.map_or(Ok(false), |(tenant, artifact)| self.upgrade_artifact(&tenant, &artifact)) {
-                Ok(false) => {}
-                Ok(true) => {
-                    let first = corrected.map_or(self.sequence, |(first, ..)| first);
-                    corrected = Some((first, self.sequence, self.now.get()));
-                }
-                Err(error @ ReadError::Engine(_)) => {
-                    outcome = Err(error.into());
-                    break;
-                }
-                Err(error) => tracing::error!(key = %key.escape_ascii(), %error, "cannot upgrade an artifact"),
-            }
-            keys.next();
-            budget.spend(1);
-        }
-        let next_head = keys.next();
-        if next_head.is_none() {
-            // The purges so far have left the amended transitions alone.
-            self.shared.has_late_tombstone.store(true, Ordering::SeqCst);
-            tracing::info!("the ages of repeated statuses and the quotas are up to date");
-        }
-        self.keep_upgrade(StoredUpgrade { next_head, corrected });
-        outcome
     }
 
-    /// Corrects the age of an artifact, and counts its facts that the quota leaves out. Returns whether its version has changed.
-    fn upgrade_artifact(&mut self, tenant: &TenantId, artifact: &ArtifactId) -> Result<bool, ReadError> {
-        let mut head = self.head(tenant, artifact)?;
-        let uncounted = self.uncounted_of(tenant, artifact, &head)?;
-        let total = (uncounted.facts > 0).then(|| self.uncounted(tenant)).transpose()?;
-        let old_token = token_of(&head.projection, artifact);
-        let mut has_changed = false;
-        if let Some(old) = head.projection.winner.clone() {
-            let history = self.staging.history_of(tenant, artifact, &head.history, &self.shared.writing);
-            head.projection.winner = Winner::between(&history, head.projection.floor(), Some(old.place.successor()))?;
-            let token = token_of(&head.projection, artifact);
-            has_changed = token != old_token;
-            if has_changed {
-                // The log is the feed, so readers learn of the new version if a fact of the artifact moves to its end.
-                let known = self.staging.known_transition(tenant, artifact, &old.transition)?.in_artifact;
-                let fact = known.ok_or(ReadError::Dangling { sequence: head.sequence })?.fact;
-                self.replace(tenant, &mut head, &fact, Some(&fact))?;
-            }
-            if head.projection.winner != Some(old) {
-                self.change(&layout::head(tenant, artifact), token, head);
-            }
-        }
-        if let Some(total) = total {
-            self.staging.put(Table::Meta, layout::uncounted(tenant), v1::encode_usage(total.and(uncounted)));
-        }
-        Ok(has_changed)
-    }
-
-    /// The facts of an artifact that the quota leaves out.
-    fn uncounted_of(
-        &self,
-        tenant: &TenantId,
-        artifact: &ArtifactId,
-        head: &StoredHead,
-    ) -> Result<StoredUsage, ReadError> {
-        if !head.projection.has_undo_marks && head.projection.tombstone.is_none() {
-            let undone_tombstone = self.staging.known_tombstone(tenant, artifact)?;
-            return Ok(undone_tombstone.map(|known| StoredUsage::of(tenant, &known.fact)).unwrap_or_default());
-        }
-        let history = self.staging.history_of(tenant, artifact, &head.history, &self.shared.writing);
-        history.between(None, None).try_fold(StoredUsage::default(), |sum, fact| {
-            let fact = fact?;
-            Ok(if fact.counts_for_quota() { sum } else { sum.and(StoredUsage::of(tenant, &fact)) })
-        })
+    fn raise_format(&mut self) {
+        self.format = Format::CURRENT;
+        self.group.staging.put(Table::Meta, layout::FORMAT, v1::encode_number(self.format.number()));
+        self.format.announce();
     }
 
     // The merge of one fact, which all of the above share.
@@ -1022,22 +824,19 @@ impl Writer {
     ) -> Result<Accepted, WriteError> {
         let artifact = fact.artifact();
         let head_key = layout::head(tenant, artifact);
-        let mut kept = self.mentions.take(&head_key, known.is_some(), self.now);
-        let history = self.staging.history_of(tenant, artifact, &head.history, &self.shared.writing);
+        let mut kept = self.mentions.take(&head_key, known.is_some(), self.group.now);
+        let history = self.group.staging.history_of(tenant, artifact, &head.history, &self.shared.writing);
         let stored = known.as_ref().map(|known| &known.fact);
+        let had_lost = !head.projection.decisions.lost.is_empty();
         let mut merged =
             head.projection.merge((&mut rows, &mut kept.mentions, &mut head.gap), stored, fact, &history)?;
         head.purged_up_to = None;
-        if self.upgrade.is_none() {
-            head.projection.forget_run();
-            head.gap = None;
-        }
         let unchanged = Accepted::unchanged(&head.projection, &merged.fact);
         if merged.merge == Merge::Duplicate {
             self.mentions.keep(&head_key, kept, &head);
             return Ok(unchanged);
         }
-        if let Some(stored) = stored.filter(|_| self.upgrade.is_some() && !merged.conflict) {
+        if let Some(stored) = stored.filter(|_| !merged.conflict) {
             merged
                 .fact
                 .to_mut()
@@ -1046,16 +845,16 @@ impl Writer {
         let usage = self.usage(tenant)?;
         let uncounted = self.uncounted_row(tenant, stored, Some(&merged.fact))?;
         let local_rows =
-            stored.map(|stored| self.staging.rows_for_join(tenant, (stored, fact), &merged)).transpose()?;
-        let removal = known.map(|known| self.staging.removal(known)).transpose()?;
-        self.staging.put_refs(tenant, artifact, &mut head.refs, &rows)?;
+            stored.map(|stored| self.group.staging.rows_for_join(tenant, (stored, fact), &merged)).transpose()?;
+        let removal = known.map(|known| self.group.staging.removal(known)).transpose()?;
+        self.group.staging.put_refs(tenant, artifact, &mut head.refs, &rows)?;
         // From here on nothing fails.
         self.count_conflicts((tenant, artifact), merged.disputes.len(), usize::from(merged.conflict));
         self.mentions.keep(&head_key, kept, &head);
-        self.staging.keep_local_rows(local_rows.into_iter().flatten().chain(uncounted));
+        self.group.staging.keep_local_rows(local_rows.into_iter().flatten().chain(uncounted));
         if let Some(replaced) = removal.as_ref().map(|removal| &removal.known.fact) {
             if replaced.id_scope != merged.fact.id_scope {
-                self.staging.remove(Table::Identity, FactKey::of(tenant, replaced).bytes());
+                self.group.staging.remove(Table::Identity, FactKey::of(tenant, replaced).bytes());
             }
             if merged.erases_from(replaced) {
                 self.need_compaction();
@@ -1065,8 +864,9 @@ impl Writer {
         let usage = self.remove(tenant, &mut head, usage, removal);
         self.append(tenant, &mut head, usage, &merged.fact);
         let accepted = Accepted { repeated: false, stored_at: Some(head.sequence), ..unchanged };
-        self.note_if_retired(&head);
-        self.change(&head_key, accepted.token, head);
+        self.group.staging.put_conflict(&head_key, had_lost, &head.projection);
+        self.group.note_if_retired(&head);
+        self.group.change(&head_key, accepted.token, head);
         Ok(accepted)
     }
 
@@ -1078,11 +878,11 @@ impl Writer {
             self.shared.own_facts_up_to.store(head.sequence, Ordering::SeqCst);
         }
         let key = FactKey::of(tenant, fact);
-        let (location, bytes) = self.staging.put_fact(tenant, fact, key, head.sequence);
-        self.staging.put_history(tenant, fact.artifact(), &mut head.history, (fact.place(), location));
+        let (location, bytes) = self.group.staging.put_fact(tenant, fact, key, head.sequence);
+        self.group.staging.put_history(tenant, fact.artifact(), &mut head.history, (fact.place(), location));
         let hash = FactHash::of(tenant, fact);
         self.fingerprint.add_hash(hash);
-        self.fact_changes.push(FactChange::Added { sequence: head.sequence, key, hash });
+        self.group.fact_changes.push(FactChange::Added { sequence: head.sequence, key, hash });
         self.set_usage(tenant, usage.and(StoredUsage { facts: 1, bytes }));
     }
 
@@ -1094,25 +894,25 @@ impl Writer {
         fact: &Fact,
         successor: Option<&Fact>,
     ) -> Result<(), ReadError> {
-        let known = self.staging.known_fact(tenant, fact)?.in_artifact.filter(|known| known.fact == *fact);
-        let removal = self.staging.removal(known.ok_or(ReadError::Dangling { sequence: head.sequence })?)?;
+        let known = self.group.staging.known_fact(tenant, fact)?.in_artifact.filter(|known| known.fact == *fact);
+        let removal = self.group.staging.removal(known.ok_or(ReadError::Dangling { sequence: head.sequence })?)?;
         let usage = self.usage(tenant)?;
         let uncounted = self.uncounted_row(tenant, Some(fact), successor)?;
         // From here on nothing fails.
-        self.staging.keep_local_rows(uncounted);
+        self.group.staging.keep_local_rows(uncounted);
         let usage = self.remove(tenant, head, usage, Some(removal));
         if let Some(successor) = successor {
             self.append(tenant, head, usage, successor);
         } else {
             self.set_usage(tenant, usage);
-            self.staging.remove(Table::Identity, FactKey::of(tenant, fact).bytes());
+            self.group.staging.remove(Table::Identity, FactKey::of(tenant, fact).bytes());
         }
         Ok(())
     }
 
     /// The part of a tenant's usage that its quota leaves out.
     fn uncounted(&self, tenant: &TenantId) -> Result<StoredUsage, ReadError> {
-        let row = self.staging.get(Table::Meta, &layout::uncounted(tenant))?;
+        let row = self.group.staging.get(Table::Meta, &layout::uncounted(tenant))?;
         Ok(row.map(|row| v1::decode_usage(&row)).transpose()?.unwrap_or_default())
     }
 
@@ -1124,8 +924,8 @@ impl Writer {
         added: Option<&Fact>,
     ) -> Result<Option<LocalRow>, ReadError> {
         let [removed, added] = [removed, added].map(|fact| fact.filter(|fact| !fact.counts_for_quota()));
-        let Some((fact, upgrade)) = removed.or(added).zip(self.upgrade.as_ref()) else { return Ok(None) };
-        if upgrade.next_head.as_ref().is_some_and(|next| layout::head(tenant, fact.artifact())[..] >= next[..]) {
+        let Some(fact) = removed.or(added) else { return Ok(None) };
+        if self.upgrade.next_head.as_ref().is_some_and(|next| layout::head(tenant, fact.artifact())[..] >= next[..]) {
             return Ok(None);
         }
         let [removed, added] = [removed, added].map(|fact| fact.map(|fact| StoredUsage::of(tenant, fact)));
@@ -1159,7 +959,7 @@ impl Writer {
         if self.may_stand_for_own_write(&removal.known) {
             self.shared.own_replacements_up_to.store(self.next_sequence(), Ordering::SeqCst);
         }
-        self.staging.remove_fact(tenant, &mut head.history, removal);
+        self.group.staging.remove_fact(tenant, &mut head.history, removal);
         usage.without(removed)
     }
 
@@ -1179,24 +979,14 @@ impl Writer {
         self.fingerprint.remove_hash(hash);
         if self.shared.fingerprints.is_in_checkpoint(sequence) {
             let removal = StoredRemoval { key, hash };
-            self.staging.put(Table::Meta, layout::gone(sequence), v1::encode_removal(removal));
+            self.group.staging.put(Table::Meta, layout::gone(sequence), v1::encode_removal(removal));
         }
-        self.fact_changes.push(FactChange::Removed { sequence, key, hash });
+        self.group.fact_changes.push(FactChange::Removed { sequence, key, hash });
     }
 
     pub(crate) fn set_usage(&mut self, tenant: &TenantId, usage: StoredUsage) {
         self.usages.insert(tenant.clone(), usage);
-        self.changed_usages.insert(tenant.clone());
-    }
-
-    /// Notes an artifact that a merge has left retired: its purge may be overdue.
-    fn note_if_retired(&mut self, head: &StoredHead) {
-        self.oldest_retirement = self.oldest_retirement.into_iter().chain(retired_with_history(head)).min();
-    }
-
-    /// Stages an artifact's new head.
-    fn change(&mut self, head_key: &[u8], token: Token, head: StoredHead) {
-        self.changed.insert(head_key.into(), Change { token, head });
+        self.group.changed_usages.insert(tenant.clone());
     }
 
     /// The rows of the refs that some transitions of one artifact name.
@@ -1211,16 +1001,9 @@ impl Writer {
             return Ok(rows);
         }
         for transition in transitions {
-            self.staging.load_refs(tenant, transition, &head.refs, &mut rows)?;
+            self.group.staging.load_refs(tenant, transition, &head.refs, &mut rows)?;
         }
         Ok(rows)
-    }
-
-    fn check_room(&self) -> Result<(), WriteError> {
-        match self.room {
-            Room::Ample => Ok(()),
-            Room::Short { reserve_bytes } => Err(WriteError::DiskFull { reserve_bytes }),
-        }
     }
 
     /// The sequence of the next fact.
@@ -1230,14 +1013,14 @@ impl Writer {
 
     /// Moves the clock past a stamp another node gave.
     fn observe(&mut self, stamp: Timestamp) -> Result<(), DriftExceeded> {
-        self.clock.observe(self.now, stamp)
+        self.clock.observe(self.group.now, stamp)
     }
 
     /// Writes the clock's mark: after a restart nothing is stamped before it.
     fn keep_clock(&mut self) {
         let high_water = self.clock.high_water().get();
         if !planted::has(Bug::HighWaterNotPersisted) {
-            self.staging.put(Table::Meta, layout::CLOCK, v1::encode_number(high_water));
+            self.group.staging.put(Table::Meta, layout::CLOCK, v1::encode_number(high_water));
         }
     }
 
@@ -1246,7 +1029,7 @@ impl Writer {
         if self.sequence >= self.marked + FACTS_BETWEEN_MARKS {
             self.marked = self.sequence;
             let key = layout::mark(self.clock.high_water());
-            self.staging.put(Table::Meta, key, v1::encode_number(self.sequence));
+            self.group.staging.put(Table::Meta, key, v1::encode_number(self.sequence));
         }
     }
 
@@ -1254,7 +1037,7 @@ impl Writer {
         if let Some(usage) = self.usages.get(tenant) {
             return Ok(*usage);
         }
-        let value = self.staging.get(Table::Meta, &layout::usage(tenant))?;
+        let value = self.group.staging.get(Table::Meta, &layout::usage(tenant))?;
         let usage = value.map(|value| v1::decode_usage(&value)).transpose()?.unwrap_or_default();
         self.usages.insert(tenant.clone(), usage);
         self.other_facts = self.other_facts.wrapping_sub(usage.facts);
@@ -1263,13 +1046,13 @@ impl Writer {
 
     fn head(&mut self, tenant: &TenantId, artifact: &ArtifactId) -> Result<StoredHead, ReadError> {
         let key = layout::head(tenant, artifact);
-        if let Some(change) = self.changed.get(key.as_slice()) {
+        if let Some(change) = self.group.changed.get(key.as_slice()) {
             return Ok(change.head.clone());
         }
         if let Some(record) = self.heads.get(key.as_slice()) {
             return Ok(v2::decode_head(record)?);
         }
-        let Some(record) = self.staging.get(Table::Head, &key)? else { return Ok(StoredHead::default()) };
+        let Some(record) = self.group.staging.get(Table::Head, &key)? else { return Ok(StoredHead::default()) };
         let head = v2::decode_head(&record)?;
         self.heads.insert(key.as_slice().into(), record.into());
         Ok(head)
