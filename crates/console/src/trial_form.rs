@@ -8,7 +8,7 @@ use axum::response::Redirect;
 use http::request::Parts;
 use plimsoll_server::http::access::Scope;
 use plimsoll_server::http::error::ApiError;
-use plimsoll_server::http::trial::{Action, Choice, STATUSES, Side};
+use plimsoll_server::http::trial::{Action, Choice, ChosenStatus, STATUSES, Side};
 use plimsoll_wire::problem::Kind;
 
 use crate::form::Form;
@@ -45,7 +45,7 @@ fn action(form: &Form, sides: &[Side]) -> Option<Action> {
         return region_in(form, "cut", sides).map(|region| Action::Cut(region.to_owned()));
     }
     let status = STATUSES.into_iter().find(|status| form.get("status") == Some(status))?;
-    Some(Action::Set { region: region_in(form, "region", sides)?.to_owned(), status })
+    Some(Action::Set { region: region_in(form, "region", sides)?.to_owned(), status: ChosenStatus(status) })
 }
 
 /// The name and the value, if the panel offers them.

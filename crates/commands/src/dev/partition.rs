@@ -225,9 +225,7 @@ impl Trial for Regions {
                     self.read_sides().await?;
                     self.heal().await.map(drop)
                 }
-                Action::Set { region, status } => {
-                    self.post(&region, |id| NewTransition::new(SAMPLE_ID, id, status)).await
-                }
+                Action::Set { region, status } => self.post(&region, |id| status.transition(id)).await,
             }
         };
         acting.map_err(|failure| TrialFailed::new(failure.summary())).boxed()

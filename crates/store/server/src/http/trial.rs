@@ -1,7 +1,7 @@
 //! *Try a partition*: a panel on the console's page of the cluster, for a program that runs all nodes of a cluster itself.
 
 use futures_util::future::BoxFuture;
-use plimsoll_wire::http::v1::HistoryEntry;
+use plimsoll_wire::http::v1::{HistoryEntry, NewTransition};
 
 /// The id of the spec that the panel reads and writes.
 pub const SAMPLE_ID: &str = "web/specs/gift-wrapping";
@@ -103,6 +103,18 @@ pub enum Action {
         /// Where the transition is posted.
         region: String,
         /// The status.
-        status: &'static str,
+        status: ChosenStatus,
     },
+}
+
+/// One of [`STATUSES`], which a visitor has chosen.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ChosenStatus(pub &'static str);
+
+impl ChosenStatus {
+    /// The transition to post. It is a person's, because all regions post with one API token, which has no conflict with itself otherwise.
+    #[must_use]
+    pub fn transition(self, id: String) -> NewTransition {
+        NewTransition::new(SAMPLE_ID, id, self.0).by_person()
+    }
 }
