@@ -35,10 +35,17 @@ pub(crate) fn export(arguments: &ExportArguments, printer: &mut Printer) -> Resu
     let authors = if *without_authors { Authors::Omitted } else { Authors::Included };
     own_files::keep(data_dir);
     let exporting = async { export::export(data_dir, *engine, folder, authors).await.map_err(|error| failure(&error)) };
-    let Exported { transitions, files } = block_on(exporting)?;
+    let Exported { transitions, conflicted, files } = block_on(exporting)?;
     let retired =
         lists_of_retired(folder).map_err(|source| failure(&ExportError::Write { path: folder.clone(), source }))?;
-    printer.answer(&json!({"transitions": transitions, "files": files, "retired_files": retired}), || {
+    if conflicted > 0 {
+        printer.remark(format!(
+            "plimsoll: the export drops open conflicts (artifacts with lost decisions: {conflicted}). An import gives each the winning \
+             status, and reports no conflict. To settle them first, see `plimsoll artifacts list --conflicted`."
+        ));
+    }
+    let answer = json!({"transitions": transitions, "conflicted": conflicted, "files": files, "retired_files": retired});
+    printer.answer(&answer, || {
         let listed = |file: &PathBuf| format!("  {}", file.display());
         let mut lines = vec![format!("exported {transitions} transitions")];
         lines.extend(files.iter().map(listed));

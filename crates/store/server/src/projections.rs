@@ -4,6 +4,7 @@ pub mod artifact_in_query;
 pub mod artifact_index;
 pub mod export;
 pub(crate) mod feed;
+mod lost;
 mod metrics;
 pub mod plane;
 mod purging;

@@ -7,6 +7,7 @@
 //! | what an artifact's state is | `projections` |
 //! | lists and counts | `lists` |
 //! | an artifact's transitions, also after its retirement | `history` |
+//! | which decisions are lost, or were | `lost` |
 //! | an artifact at an earlier time | `past` |
 //! | who wrote what, and how it is taken back | `write_log`, `repairs`, `undelete` |
 //! | what has changed since | `feed` |
@@ -35,6 +36,7 @@ mod horizon;
 mod knowledge;
 pub(crate) mod layout;
 mod lists;
+mod lost;
 pub(crate) mod notes;
 pub(crate) mod packed_facts;
 pub(crate) mod pages;
@@ -72,6 +74,7 @@ pub use lists::listed::Field;
 pub use lists::probe::{Finding, Probe};
 pub use lists::row_cache::Row;
 pub use lists::rows::{ListPage, ListPlace, PageRequest};
+pub use lost::{ConflictedArtifacts, Lost};
 pub use notes::NOTE_BYTES_MAX;
 pub use pages::{PAGE_ROWS_MAX, Page};
 pub use past::{AsOf, Then};

@@ -39,6 +39,7 @@ mod hooked;
 mod invariants;
 mod list_laws;
 mod lists;
+mod lost_reads;
 mod notes;
 mod order;
 mod packs;

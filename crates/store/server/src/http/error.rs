@@ -138,7 +138,6 @@ impl From<WriteError> for ApiError {
             WriteError::QuotaExceeded { .. } => {
                 Self::new(Kind::QuotaExceeded, format!("{detail}. Undoing unwanted writes makes room"))
             }
-            WriteError::UpgradeNeeded => Self::new(Kind::UpgradeNeeded, detail).retry_after(OPERATOR_RETRY),
             WriteError::HeldBack => Self::new(Kind::HeldBack, detail),
             WriteError::Overloaded { retry_after } => Self::new(Kind::Overloaded, detail).retry_after(retry_after),
             WriteError::DiskFull { .. } => Self::new(Kind::DiskFull, detail),

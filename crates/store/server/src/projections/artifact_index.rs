@@ -3,10 +3,11 @@
 //! It follows this node's change feed from its beginning, so a post does no work for it. It is in memory, and only names candidates, which
 //! the caller checks against the projections. So retirements and collisions of hashes need no handling here.
 //!
-//! Its lists are bounded, so writes that are undone later may have pushed others out of them. The index is therefore built again after an
+//! Most of its lists are bounded, so writes that are undone later may have pushed others out of them. The index is therefore built again after an
 //! undo, while the old one goes on answering. It holds no field that can be erased.
 
 mod generations;
+mod resolutions;
 mod tenant_index;
 
 use std::collections::BTreeMap;

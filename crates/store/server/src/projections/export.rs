@@ -4,7 +4,8 @@
 //! them: the artifacts then have the same status, and a ref is opened before it is resolved. Retired and undone transitions are left
 //! out, and a list for each tenant names the retired artifacts.
 //!
-//! Each line has the time of its place as `occurred_at`, so that a status keeps its age.
+//! Each line has the time of its place as `occurred_at`, so that a status keeps its age. Lines are plain posts, so open conflicts are
+//! dropped, and only counted.
 
 mod artifact;
 mod line;
@@ -69,6 +70,8 @@ pub enum Authors {
 pub struct Exported {
     /// How many transitions there are in the files.
     pub transitions: u64,
+    /// How many of the exported artifacts have lost decisions. An import does not report them, because its node knows all the lines.
+    pub conflicted: u64,
     /// The files, one for each tenant.
     pub files: Vec<PathBuf>,
 }
@@ -203,7 +206,9 @@ async fn write(projections: &Projections, folder: &Path, authors: Authors) -> Re
     }
     fs::remove_dir(&unfinished).and_then(|()| sync_folder(folder)).map_err(failed)?;
     paths.retain(|path| has_extension(path, TRANSITIONS));
-    Ok(Exported { transitions, files: paths })
+    let tenants = BTreeSet::from_iter(artifacts.keys().map(|(tenant, _)| tenant));
+    let counts = tenants.into_iter().map(|tenant| Ok(projections.conflicted_artifacts(tenant)?.count));
+    Ok(Exported { transitions, conflicted: counts.sum::<Result<_, ReadError>>()?, files: paths })
 }
 
 /// Reads facts by sequence, with read-ahead.

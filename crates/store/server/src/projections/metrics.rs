@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use plimsoll_domain::projection::Repair;
 use plimsoll_storage::Accepted;
-use plimsoll_storage::projection::{IndexStatistics, Projections};
+use plimsoll_storage::projection::{ConflictedArtifacts, IndexStatistics, Projections};
 use plimsoll_wire::problem::{Kind, Problem};
 
 use super::artifact_index::ArtifactIndex;
@@ -77,8 +77,24 @@ pub(super) fn render(app: &App, writes: &WriteCounters, index: &ArtifactIndex, t
     .by("tenant", usages.iter().map(|(tenant, usage)| (tenant, or_nan(usage.map(|usage| usage.bytes)))));
     gauge(text, "plimsoll_tenant_transitions", "Transitions of the tenant that count towards its quota.")
         .by("tenant", usages.iter().map(|(tenant, usage)| (tenant, or_nan(usage.map(|usage| usage.facts)))));
+    render_conflicts(app, text);
     let help = "Writes that the index of GET /where has yet to read. It is rebuilt after each start.";
     gauge(text, "plimsoll_where_index_lag_facts", help).value(index.lag(projections));
+}
+
+fn render_conflicts(app: &App, text: &mut String) {
+    let tenants = app.access.tenants();
+    let of_tenants = tenants.iter().map(|tenant| (tenant, app.projections.conflicted_artifacts(tenant).ok()));
+    let of_tenants = Vec::from_iter(of_tenants);
+    let samples = |value: &dyn Fn(ConflictedArtifacts) -> u64| {
+        Vec::from_iter(of_tenants.iter().map(|(tenant, conflicted)| (tenant, or_nan(conflicted.map(value)))))
+    };
+    let help = "Artifacts of the tenant that have a lost decision which is not settled yet, without deleted ones.";
+    gauge(text, "plimsoll_conflicted_artifacts", help).by("tenant", samples(&|conflicted| conflicted.count));
+    let now = app.clock.time();
+    let age = |conflicted: ConflictedArtifacts| conflicted.oldest.map_or(0, |oldest| now.since(oldest.time).as_secs());
+    let help = "Time since the oldest conflict among those artifacts began. 0 if there is none.";
+    gauge(text, "plimsoll_oldest_conflict_age_seconds", help).by("tenant", samples(&age));
 }
 
 fn render_lists(index: IndexStatistics, text: &mut String) {

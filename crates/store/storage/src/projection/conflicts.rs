@@ -64,23 +64,17 @@ impl Projections {
         Ok(rows)
     }
 
-    /// The artifacts of a tenant that have such losing contents, each with the stamp of one. It reads `looked_at_max` rows of all tenants.
-    pub fn artifacts_with_reuses(
-        &self,
-        tenant: &TenantId,
-        looked_at_max: usize,
-    ) -> Result<Vec<(Timestamp, ArtifactId)>, ReadError> {
+    /// The artifacts of a tenant that have such losing contents, once for each, with its stamp. Their keys are hashes, so it reads the rows
+    /// of all tenants. They may not be durable yet, which [`Projections::reused`] waits for.
+    pub async fn artifacts_with_reuses(&self, tenant: &TenantId) -> Result<Vec<(ArtifactId, Timestamp)>, ReadError> {
         let mut artifacts = Vec::new();
-        for row in self
-            .engine
-            .scan(Table::Meta, KeyRange::prefix(layout::REUSE_PREFIX), Direction::Forward)
-            .take(looked_at_max)
-        {
+        for row in self.engine.scan(Table::Meta, KeyRange::prefix(layout::REUSE_PREFIX), Direction::Forward) {
             let (_, value) = row?;
             if v1::decode_fact_tenant(&value)? == *tenant {
                 let fact = v1::decode_fact(&value)?.fact;
-                artifacts.push((fact.first, fact.artifact().clone()));
+                artifacts.push((fact.artifact().clone(), fact.first));
             }
+            tokio::task::coop::consume_budget().await;
         }
         Ok(artifacts)
     }

@@ -10,7 +10,7 @@ use std::sync::atomic::Ordering;
 use plimsoll_domain::coverage::{self, Mark};
 use plimsoll_domain::id::{ArtifactId, TenantId};
 use plimsoll_domain::planted::{self, Bug};
-use plimsoll_domain::projection::{Metadata, Token, Transition, Winner};
+use plimsoll_domain::projection::{LostDecision, Metadata, Token, Transition, Winner};
 use plimsoll_domain::timestamp::Timestamp;
 use plimsoll_wire::record::v1::{self, StoredIdentity};
 use plimsoll_wire::record::v2::StoredHead;
@@ -21,7 +21,7 @@ use crate::projection::cursor_cache::{CursorEntry, Presence};
 use crate::projection::position::Position;
 use crate::projection::projections::Projections;
 use crate::projection::summary::PAGE_ATTRIBUTE_BYTES_MAX;
-use crate::projection::{layout, packed_facts};
+use crate::projection::{layout, lost, packed_facts};
 
 /// The most facts one page looks at.
 const FEED_FACTS_MAX: usize = 1_000;
@@ -90,6 +90,8 @@ pub struct ArtifactState {
     pub winner: Option<Winner>,
     /// Empty if the artifact is deleted.
     pub metadata: Metadata,
+    /// Empty if the artifact is deleted.
+    pub lost: Vec<LostDecision>,
 }
 
 /// The result of scanning a part of the log.
@@ -159,6 +161,7 @@ impl Projections {
                 as_of: head.sequence.max(durable),
                 token: self.token_for_readers(tenant, artifact, &head)?,
                 metadata: if is_visible { head.projection.metadata() } else { Metadata::default() },
+                lost: if is_visible { lost::listed(&head.projection) } else { Vec::new() },
                 winner: head.projection.winner,
             });
             if bytes > PAGE_ATTRIBUTE_BYTES_MAX {

@@ -28,6 +28,8 @@ pub struct Past {
     /// Its own status. For a callback, that of the transition before it, or of the first one if it precedes them all.
     pub status: Status,
     pub repeats: Repeats,
+    /// Whether it is a lost decision, or was one until it was settled.
+    pub is_lost: bool,
 }
 
 /// Whether a history has the transitions that are undone.
@@ -271,9 +273,6 @@ impl<'a> Life<'a> {
             }
         }
         self.projections.wait_durable(walk.newest()).await?;
-        if !self.projections.is_upgraded() {
-            fold.projection.forget_run();
-        }
         Ok((fold.projection, fold.rows))
     }
 
@@ -338,7 +337,8 @@ impl<'a> Life<'a> {
             status = status_of(&fact).or(status);
             // Callbacks are left out only where no transition has a status: those with one are purged.
             if let Some(status) = posted_status(&fact).or_else(|| status.clone()) {
-                items.push(Past { status, repeats: self.projections.repeats_of(self.tenant, &fact)?, fact });
+                let is_lost = self.projections.is_or_was_lost(self.tenant, &self.head, &fact).await?;
+                items.push(Past { status, repeats: self.projections.repeats_of(self.tenant, &fact)?, is_lost, fact });
             }
         }
         items.reverse();

@@ -60,7 +60,8 @@ impl Projections {
             };
         let refs = Vec::from_iter(rows.changed().map(|(key, state)| ProducedRef::of(key.clone(), state.clone())));
         let metadata = projection.registers.visible_with(&refs);
-        Ok(projection.winner.map_or(Then::Absent, |winner| Then::Known(Whole { winner, metadata, refs, token })))
+        let whole = |winner| Whole { winner, metadata, refs, lost: Vec::new(), token };
+        Ok(projection.winner.map(whole).map_or(Then::Absent, Then::Known))
     }
 
     /// The row that the head of an artifact would have had, so that lists treat the past like the present. `None` if a list leaves it out.

@@ -10,7 +10,7 @@ use byteview::ByteView;
 use plimsoll_domain::id::{ArtifactId, Author, NodeId, TenantId, TransitionId};
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::projection::{
-    Expectation, Fingerprint, Horizon, Metadata, ProducedRef, RefKey, RefState, RefsDigest, Submission, Token, Winner,
+    Expectation, Fingerprint, LostDecision, Metadata, ProducedRef, RefKey, RefState, RefsDigest, Submission, Token, Winner,
 };
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::record::v1::{self, StoredFact, StoredIdentity, StoredUsage, StoredWatermark};
@@ -32,7 +32,7 @@ use crate::projection::recoveries::ReadStart;
 use crate::projection::repair_notes::RunningRepairs;
 use crate::projection::runs::Runs;
 use crate::projection::shared::{Progress, Shared};
-use crate::projection::{layout, packed_facts};
+use crate::projection::{layout, lost, packed_facts};
 
 /// How often a read retries when a write came between its parts. Batches are atomic, so a second mismatch at the same sequence is
 /// damage.
@@ -49,6 +49,8 @@ pub struct Whole {
     pub metadata: Metadata,
     /// The refs, ordered by key.
     pub refs: Vec<ProducedRef>,
+    /// The decisions that are lost, as [`Lost::decisions`](super::Lost::decisions).
+    pub lost: Vec<LostDecision>,
     /// Names this state.
     pub token: Token,
 }
@@ -67,7 +69,6 @@ pub struct Projections {
     pub(super) wall_clock: WallClock,
     drift_max: Duration,
     pub(crate) stamps_ahead_max: Duration,
-    pub(crate) horizon: Horizon,
     pub(super) runs: Arc<Runs>,
     pub(super) indexes: Arc<Indexes>,
     pub(super) retention: Duration,
@@ -97,7 +98,6 @@ impl Projections {
         let writer = Writer::open(engine, (format, identity), options.clone(), Queue::new(requests))?;
         let engine: Arc<dyn Engine> = Arc::clone(&writer.disk) as _;
         let shared = Arc::clone(&writer.shared);
-        let horizon = layout::read_meta(&*engine, layout::HORIZON, v1::decode_horizon)?.reached;
         let admission = Arc::new(Admission::new());
         let stamps_ahead_max = options.stamps_ahead_max();
         let runs = Arc::new(Runs::load(&*engine)?);
@@ -112,7 +112,6 @@ impl Projections {
             wall_clock: Arc::clone(&options.wall_clock),
             drift_max: options.drift_max,
             stamps_ahead_max,
-            horizon,
             runs,
             indexes,
             retention: options.retention,
@@ -343,10 +342,12 @@ impl Projections {
             self.wait_durable(head.sequence).await?;
             let token = head.projection.token(artifact);
             let metadata = head.projection.registers.visible_with(&refs);
+            let lost = lost::listed(&head.projection);
             return Ok(head.projection.winner.zip(token).map(|(winner, token)| Whole {
                 winner,
                 metadata,
                 refs,
+                lost,
                 token,
             }));
         }

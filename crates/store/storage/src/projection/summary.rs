@@ -1,7 +1,9 @@
 //! An artifact as lists show it.
 
 use plimsoll_domain::id::ArtifactId;
-use plimsoll_domain::projection::{Metadata, Projection, Token, Winner};
+use plimsoll_domain::projection::{LostDecision, Metadata, Projection, Token, Winner};
+
+use crate::projection::lost;
 
 /// A page of a list or of the feed ends early when its artifacts have this many bytes of attributes.
 pub(super) const PAGE_ATTRIBUTE_BYTES_MAX: usize = 512 << 10;
@@ -13,6 +15,8 @@ pub struct Summary {
     /// The transition that gives the status.
     pub winner: Winner,
     pub metadata: Metadata,
+    /// The decisions that are lost, as [`Lost::decisions`](super::Lost::decisions).
+    pub lost: Vec<LostDecision>,
     /// Names the state.
     pub token: Token,
 }
@@ -22,6 +26,7 @@ impl Summary {
     pub(super) fn of(artifact: ArtifactId, projection: Projection) -> Option<Self> {
         let token = projection.token(&artifact)?;
         let metadata = projection.metadata();
-        Some(Self { artifact, winner: projection.winner?, metadata, token })
+        let lost = lost::listed(&projection);
+        Some(Self { artifact, winner: projection.winner?, metadata, lost, token })
     }
 }

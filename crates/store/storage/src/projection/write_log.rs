@@ -15,6 +15,7 @@ use crate::engine::{Direction, KeyRange, Table};
 use crate::error::ReadError;
 use crate::projection::commit::staging::Staging;
 use crate::projection::history_walk::Between;
+use crate::projection::lost::Loss;
 use crate::projection::pages::{PAGE_ROWS_MAX, YIELD_ROWS};
 use crate::projection::projections::{Projections, retry_if_moved};
 use crate::projection::{layout, packed_facts};
@@ -44,6 +45,8 @@ pub struct Logged {
     pub is_hidden: bool,
     /// See [`Projection::supersedes`].
     pub is_superseded: bool,
+    /// Whether it is a lost decision, or was one until it was settled.
+    pub is_lost: bool,
     pub repeats: Repeats,
 }
 
@@ -132,6 +135,8 @@ struct Collector<'a> {
     is_wanted: IsWanted<'a>,
     limit: usize,
     writes: Vec<Logged>,
+    /// The indexes of the writes for which only the history can tell whether they were lost.
+    maybe_lost: Vec<usize>,
     bytes: usize,
     /// The greatest sequence that the page depends on.
     newest: u64,
@@ -139,7 +144,17 @@ struct Collector<'a> {
 
 impl<'a> Collector<'a> {
     const fn new(projections: &'a Projections, tenant: &'a TenantId, selection: &'a Selection, limit: usize) -> Self {
-        Self { projections, tenant, selection, is_wanted: ALL, limit, writes: Vec::new(), bytes: 0, newest: 0 }
+        Self {
+            projections,
+            tenant,
+            selection,
+            is_wanted: ALL,
+            limit,
+            writes: Vec::new(),
+            maybe_lost: Vec::new(),
+            bytes: 0,
+            newest: 0,
+        }
     }
 
     async fn forward(mut self, after: u64) -> Result<LogPage, ReadError> {
@@ -273,9 +288,11 @@ impl<'a> Collector<'a> {
         let projection = self.projection_for(&fact)?;
         let is_hidden = fact.transition().is_some() && projection.hides(fact.place());
         let is_superseded = projection.supersedes(&fact);
+        let loss = Loss::of(&fact, &projection.decisions);
+        self.maybe_lost.extend((loss == Loss::Unknown).then_some(self.writes.len()));
         self.newest = self.newest.max(sequence);
         self.bytes += fact.transition().map_or(0, |transition| transition.text_bytes());
-        self.writes.push(Logged { sequence, fact, is_hidden, is_superseded, repeats });
+        self.writes.push(Logged { sequence, fact, is_hidden, is_superseded, is_lost: loss == Loss::Lost, repeats });
         Ok(())
     }
 
@@ -293,8 +310,18 @@ impl<'a> Collector<'a> {
         self.writes.len() >= self.limit || self.bytes >= BYTES_MAX
     }
 
-    async fn finish(self, reached: u64, is_last: bool) -> Result<LogPage, ReadError> {
-        self.projections.wait_durable(self.newest).await?;
+    async fn finish(mut self, reached: u64, is_last: bool) -> Result<LogPage, ReadError> {
+        let (projections, tenant) = (self.projections, self.tenant);
+        for index in self.maybe_lost {
+            let fact = &self.writes[index].fact;
+            let read = || async {
+                let head = projections.head(tenant, fact.artifact())?.unwrap_or_default();
+                projections.wait_durable(head.sequence).await?;
+                projections.is_or_was_lost(tenant, &head, fact).await
+            };
+            self.writes[index].is_lost = retry_if_moved(read).await?;
+        }
+        projections.wait_durable(self.newest).await?;
         Ok(LogPage { writes: self.writes, reached, is_last, moved_up_to: 0 })
     }
 }

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use plimsoll_domain::prefixes::Prefixes;
 use plimsoll_domain::projection::{
-    AttributeFilter, AttributeName, AttributeValue, Conditions, Fact, GroupFilter, OrderKey, Projection, Repair,
-    SearchTerm, SearchText, Selection, SortDirection, SortKey, status_group,
+    AttributeFilter, AttributeName, AttributeValue, Conditions, Fact, GroupFilter, LOST_LISTED_MAX, OrderKey,
+    Projection, Repair, SearchTerm, SearchText, Selection, SortDirection, SortKey, status_group,
 };
 use plimsoll_domain::split_mix::mix;
 use plimsoll_test_size::small_or_full;
@@ -37,6 +37,8 @@ const TICK_NANOS: u64 = 1_000;
 enum Operation {
     /// So many posts, which a seed describes. Some are late.
     Post(u64, u64),
+    /// The same from another node, which knows none of the artifacts.
+    Concurrent(u64, u64),
     Delete(u64),
     /// Of the posts of an operation that is so many back, or else of all deletions.
     Repair(Repair, Option<u64>),
@@ -103,8 +105,10 @@ fn filters() -> impl Strategy<Value = ListFilter> {
         || prop::option::weighted(0.15, (0..30_u64).prop_map(|ticks| UnixNanos::new(START + ticks * TICK_NANOS)));
     let within = prop::option::weighted(0.25, prop::collection::vec(prefixes().prop_map(artifact), 1..4));
     let search = |share| prop::option::weighted(share, select(&SEARCHES));
-    (prop::option::weighted(0.25, prefixes()), within, conditions(), search(0.3), search(0.1), time(), time()).prop_map(
-        |(prefix, within, conditions, text, search, since_before, since_after)| ListFilter {
+    let ids = (prop::option::weighted(0.25, prefixes()), within);
+    let conflicted = prop::option::weighted(0.4, any::<bool>());
+    (ids, conditions(), search(0.3), search(0.1), time(), time(), conflicted).prop_map(
+        |((prefix, within), conditions, text, search, since_before, since_after, conflicted)| ListFilter {
             prefix: prefix.unwrap_or_default().into(),
             within: within.map_or(Prefixes::ALL, Prefixes::of),
             conditions,
@@ -112,7 +116,7 @@ fn filters() -> impl Strategy<Value = ListFilter> {
             search: SearchText::new(search),
             since_before,
             since_after,
-            conflicted: None,
+            conflicted,
             as_of: None,
         },
     )
@@ -124,6 +128,7 @@ fn operations() -> impl Strategy<Value = Vec<Operation>> {
     let operation = prop_oneof![
         3 => (1..4_u64, any::<u64>()).prop_map(|(count, seed)| Operation::Post(count, seed)),
         3 => (20..120_u64, any::<u64>()).prop_map(|(count, seed)| Operation::Post(count, seed)),
+        3 => (20..120_u64, any::<u64>()).prop_map(|(count, seed)| Operation::Concurrent(count, seed)),
         3 => (0..150_u64).prop_map(Operation::Delete),
         3 => (repairs, prop::option::weighted(0.8, 1..8_u64)).prop_map(|(repair, back)| Operation::Repair(repair, back)),
         1 => Just(Operation::Purge),
@@ -147,7 +152,8 @@ async fn fold(store: &Fixture) -> Vec<Summary> {
     let summary = |(artifact, facts): (ArtifactId, Vec<Fact>)| {
         let (projection, _) = Projection::fold(facts.iter());
         let (token, metadata) = (projection.token(&artifact)?, projection.metadata());
-        Some(Summary { artifact, winner: projection.winner?, metadata, token })
+        let lost = projection.decisions.lost().iter().take(LOST_LISTED_MAX).cloned().collect();
+        Some(Summary { artifact, winner: projection.winner?, metadata, lost, token })
     };
     by_artifact.into_iter().filter_map(summary).collect()
 }
@@ -188,6 +194,7 @@ fn selects(filter: &ListFilter, item: &Summary) -> bool {
         && filter.search.matches(id)
         && filter.since_before.is_none_or(|before| since < before)
         && filter.since_after.is_none_or(|after| since > after)
+        && filter.conflicted.is_none_or(|conflicted| conflicted != item.lost.is_empty())
 }
 
 /// Takes items by id.
@@ -222,7 +229,9 @@ fn counted<Text: Ord>(texts: impl Iterator<Item = Text>) -> Vec<(Text, u64)> {
 async fn check_pages(store: &Fixture, filter: &Arc<ListFilter>, mut request: PageRequest, expected: &[&Summary]) {
     let mut rest = expected;
     // A purge removes stamps from the log, and leaves the version as it was.
-    let shown = |item: &Summary| (item.artifact.clone(), item.winner.clone(), item.metadata.clone(), item.token.digest);
+    let shown = |Summary { artifact, winner, metadata, lost, token }: &Summary| {
+        (artifact.clone(), winner.clone(), metadata.clone(), lost.clone(), token.digest)
+    };
     for _ in 0..8 {
         let page = store.projections.list(&store.tenant, filter, request.clone()).await.unwrap();
         let on_page = rest.split_off(..request.limit.min(rest.len())).unwrap();
@@ -299,6 +308,12 @@ async fn check_read(store: &Fixture, filter: ListFilter, order: ListOrder, limit
     check_pages(store, &filter, PageRequest { order, after: None, limit }, &selected).await;
 }
 
+async fn post_all(store: &Fixture, operation: u64, count: u64, seed: u64) {
+    let posts = (0..count).filter_map(|one| Submission::parse(drafted(operation, one, seed)).ok()).collect();
+    let (author, series) = (author_of(operation), Series::default());
+    store.projections.enqueue(&store.tenant, &author, posts, &series).await.unwrap().outcomes().await;
+}
+
 async fn play(operations: Vec<Operation>, budget: u64) {
     let disk = Memory::new();
     let open = || Fixture::with(Arc::new(disk.clone()), |options| options.index_bytes = budget);
@@ -306,10 +321,13 @@ async fn play(operations: Vec<Operation>, budget: u64) {
     for (number, operation) in (1..).zip(operations) {
         store.now.store(START + number * TICK_NANOS, Ordering::SeqCst);
         match operation {
-            Operation::Post(count, seed) => {
-                let posts = (0..count).filter_map(|one| Submission::parse(drafted(number, one, seed)).ok()).collect();
-                let (author, series) = (author_of(number), Series::default());
-                store.projections.enqueue(&store.tenant, &author, posts, &series).await.unwrap().outcomes().await;
+            Operation::Post(count, seed) => post_all(&store, number, count, seed).await,
+            Operation::Concurrent(count, seed) => {
+                let other = Fixture::named(Arc::new(Memory::new()), 100 + number, |_| {});
+                other.now.store(START + number * TICK_NANOS, Ordering::SeqCst);
+                post_all(&other, number, count, seed).await;
+                store.projections.absorb(other.all().await).await.unwrap();
+                other.close();
             }
             Operation::Delete(first) => {
                 for id in (first..first + 8).map(id_of) {

@@ -1,4 +1,4 @@
-//! The index of one tenant's artifacts. Each part has a bound.
+//! The index of one tenant's artifacts. Only the parts for conflicts have no bound, because the list of those must be complete.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,28 +9,25 @@ use plimsoll_domain::repository_name::RepositoryName;
 use plimsoll_domain::timestamp::Timestamp;
 
 use super::generations::{Generations, hash};
+use super::resolutions::Resolutions;
 
 /// A generation of this many refs takes about 20 MiB, and half of that with short artifact ids.
 const PULL_REQUESTS_MAX: usize = 250_000;
 
-/// A conflict is found if fewer refs were resolved between its two sides. A generation takes about 4 MiB.
-const RESOLUTIONS_MAX: usize = 100_000;
-
-/// The most statuses, latest transitions, and conflicts.
+/// The most statuses, and latest transitions.
 const LIST_MAX: usize = 1_000;
 
 #[derive(Default)]
 pub struct TenantIndex {
     /// Artifacts by the name of a pull request.
     pull_requests: Generations<ArtifactId, PULL_REQUESTS_MAX>,
-    /// The hashes of resolutions, by artifact and ref.
-    resolutions: Generations<u64, RESOLUTIONS_MAX>,
+    resolutions: Resolutions,
     /// The statuses that transitions have set, unless those are undone.
     pub(crate) statuses: BTreeSet<Status>,
     /// The artifacts of the latest transitions and retirements, by when those happened.
     pub changed: BTreeMap<Place, ArtifactId>,
-    /// The artifacts that may have a ref with two resolutions, by the stamp of the one that arrived later.
-    pub(crate) conflicts: BTreeMap<Timestamp, ArtifactId>,
+    /// The artifacts that may have a ref with two resolutions, each with the latest stamp that has shown a second one.
+    pub(crate) disputed: BTreeMap<ArtifactId, Timestamp>,
 }
 
 impl TenantIndex {
@@ -52,12 +49,11 @@ impl TenantIndex {
             let name = (RepositoryName::new(&key.target_repo), resolution.number);
             self.pull_requests.insert(hash(name), artifact.clone());
 
-            let key = hash((artifact, &key.target_repo, &key.idempotency_key));
-            let resolution = hash((resolution.number, &resolution.url));
-            if self.resolutions.get(key).any(|other| *other != resolution) {
-                insert_newest(&mut self.conflicts, stamp, artifact);
+            let produced_ref = (artifact, &key.target_repo, &key.idempotency_key);
+            if self.resolutions.insert(produced_ref, (resolution.number, &resolution.url)) {
+                let latest = self.disputed.entry(artifact.clone()).or_insert(stamp);
+                *latest = stamp.max(*latest);
             }
-            self.resolutions.insert(key, resolution);
         }
     }
 
@@ -67,8 +63,8 @@ impl TenantIndex {
     }
 }
 
-fn insert_newest<Time: Ord>(newest: &mut BTreeMap<Time, ArtifactId>, time: Time, artifact: &ArtifactId) {
-    newest.insert(time, artifact.clone());
+fn insert_newest(newest: &mut BTreeMap<Place, ArtifactId>, place: Place, artifact: &ArtifactId) {
+    newest.insert(place, artifact.clone());
     if newest.len() > LIST_MAX {
         newest.pop_first();
     }

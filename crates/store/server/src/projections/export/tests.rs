@@ -1,3 +1,4 @@
+use plimsoll_domain::id::Author;
 use plimsoll_domain::projection::{Body, Fact, IdScope, Metadata, RefDraft, Submission, Transition};
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 use plimsoll_storage::engine::memory::Memory;
@@ -48,7 +49,7 @@ async fn an_export_is_in_stamp_order_and_omits_retired_transitions() {
     let folder = tempfile::tempdir().unwrap();
     let exported = write(&projections, folder.path(), Authors::Included).await.unwrap();
     let file = folder.path().join("acme.ndjson");
-    assert_eq!(exported, Exported { transitions: 4, files: vec![file.clone()] });
+    assert_eq!(exported, Exported { transitions: 4, conflicted: 0, files: vec![file.clone()] });
     let retired = lists_of_retired(folder.path()).unwrap();
     assert_eq!(retired, [folder.path().join("acme.retired")]);
     assert_eq!(fs::read_to_string(&retired[0]).unwrap(), "d\n");
@@ -59,6 +60,28 @@ async fn an_export_is_in_stamp_order_and_omits_retired_transitions() {
         matches!(write(&projections, folder.path(), Authors::Included).await, Err(ExportError::Write { .. })),
         "nothing is overwritten"
     );
+}
+
+#[tokio::test]
+async fn an_export_counts_the_artifacts_whose_conflicts_it_drops() {
+    let tenant = TenantId::parse("acme").unwrap();
+    let mut stores = Vec::new();
+    for (node, author, status) in [(1, "ann", "approved"), (2, "bob", "rejected")] {
+        let fresh = StoredIdentity { node: NodeId::new(node), incarnation: 1 };
+        let (projections, writer) =
+            Projections::open(Arc::new(Memory::new()), fresh, &Options::unlimited(Arc::new(system_time))).unwrap();
+        thread::spawn(|| writer.run());
+        for (artifact, status) in [("disputed", status), ("agreed", "done")] {
+            let post = Submission::parse(NewTransition::new(artifact, format!("{artifact}-{author}"), status).into());
+            projections.submit(&tenant, &Author::parse(author).unwrap(), post.unwrap()).await.unwrap();
+        }
+        stores.push(projections);
+    }
+    let facts = Reader { projections: &stores[0], pages: VecDeque::new() }.read(0).await.unwrap();
+    stores[1].absorb(facts.iter().map(|(_, fact)| decode_fact(fact).unwrap()).collect()).await.unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    let exported = write(&stores[1], folder.path(), Authors::Omitted).await.unwrap();
+    assert_eq!((exported.transitions, exported.conflicted), (4, 1));
 }
 
 /// The callback was accepted in a region that had not heard of the retirement.

@@ -9,10 +9,8 @@
 use std::str::FromStr;
 
 use plimsoll_storage::projection::{Bookmark, NotABookmark};
-use plimsoll_wire::peer::BINDS_POSITIONS;
 use plimsoll_wire::problem::Kind;
 
-use crate::http::app::App;
 use crate::http::error::ApiError;
 use crate::http::prefix_access::Reader;
 
@@ -57,11 +55,6 @@ fn digest<'a>(texts: impl IntoIterator<Item = &'a str>) -> String {
     format!(".{}", &hasher.finalize().to_hex()[..DIGEST_DIGITS])
 }
 
-/// Whether a reader can take a bound position to every member. The previous release would refuse it as malformed.
-pub(super) fn is_known_to_all(app: &App) -> bool {
-    app.cluster.as_ref().is_none_or(|cluster| !cluster.has_member_before(BINDS_POSITIONS))
-}
-
 /// A position as a reader brings it.
 pub(crate) struct BoundPosition {
     pub(crate) bookmark: Bookmark,
@@ -69,7 +62,7 @@ pub(crate) struct BoundPosition {
 }
 
 impl BoundPosition {
-    /// Whether a member gave it while another one ran a release before 0.2.0.
+    /// Whether it has no digests, and so may be from before the upgrade to 0.2.0.
     pub(crate) const fn is_from_before_upgrade(&self) -> bool {
         self.binding.is_empty()
     }

@@ -13,6 +13,7 @@ use plimsoll_storage::projection::{Change, Changes};
 use tokio::time::Instant;
 
 use super::filter::key_of;
+use crate::projections::lost::Authors;
 
 /// Longer than it takes to send a segment to ten thousand feeds.
 const AGE_MAX: Duration = Duration::from_secs(30);
@@ -72,8 +73,25 @@ pub(super) struct State {
     pub(super) as_of: u64,
     /// The time of its version.
     pub(super) stamp: UnixNanos,
-    /// The data of its event. `None` while reads know nothing of the artifact.
-    pub(super) json: Option<Box<str>>,
+    /// `None` while reads know nothing of the artifact.
+    pub(super) event: Option<Event>,
+}
+
+/// The data of an artifact's event.
+pub(super) struct Event {
+    pub(super) json: Box<str>,
+    /// The same with the authors of its lost decisions, if it has any.
+    pub(super) with_authors: Option<Box<str>>,
+}
+
+impl Event {
+    pub(super) fn json(&self, authors: Authors) -> &str {
+        self.with_authors.as_ref().filter(|_| authors == Authors::Shown).unwrap_or(&self.json)
+    }
+
+    fn bytes(&self) -> usize {
+        self.json.len() + self.with_authors.as_deref().map_or(0, str::len)
+    }
 }
 
 impl Cache {
@@ -162,7 +180,7 @@ impl Cache {
 
 impl Artifact {
     fn bytes(&self) -> usize {
-        let json = self.state.as_ref().and_then(|state| state.json.as_deref());
-        ARTIFACT_BYTES + 2 * self.key.len() + json.map_or(0, str::len)
+        let event = self.state.as_ref().and_then(|state| state.event.as_ref());
+        ARTIFACT_BYTES + 2 * self.key.len() + event.map_or(0, Event::bytes)
     }
 }

@@ -33,6 +33,7 @@ use super::stream_lag::StreamLag;
 use crate::http::app::App;
 use crate::http::concurrency_limits::Permit;
 use crate::http::freshness::{self, millis_rounded_up};
+use crate::projections::lost::Authors;
 
 /// Clients give up on a stream after two and a half heartbeats, and must tell their readers within 15 s.
 const HEARTBEAT: Duration = Duration::from_secs(4);
@@ -58,6 +59,7 @@ pub(crate) struct Follower {
     /// Signals that there may be something to send.
     news: watch::Receiver<()>,
     reader: ReaderProgress,
+    authors: Authors,
     /// `None` while the feed waits for news.
     round: Option<Round>,
     /// Whether this round reads only when it has the tenant's turn.
@@ -85,7 +87,13 @@ struct Unclosed {
 }
 
 impl Follower {
-    pub(crate) fn new(source: &Arc<Source>, filter: Filter, reader: ReaderProgress, permit: Permit) -> Self {
+    pub(crate) fn new(
+        source: &Arc<Source>,
+        filter: Filter,
+        reader: ReaderProgress,
+        authors: Authors,
+        permit: Permit,
+    ) -> Self {
         let now = Instant::now();
         let app = &source.app;
         let stamp = app.projections.progress().latest;
@@ -100,6 +108,7 @@ impl Follower {
             lag: StreamLag { opened_at: now, complete_as_of: (!reader.has_backlog()).then_some(now) },
             backlog_end: None,
             reader,
+            authors,
             unclosed: Some(Unclosed { stamp, sent_at: now, check_at: now + CLOSING_PAUSE }),
             heartbeat: now,
             phase: PHASE_STEP * u32::try_from(phase).unwrap_or_default(),
@@ -233,8 +242,9 @@ impl Follower {
         let mut sizes = source.sizes;
         sizes.block_bytes = source.app.requests.response_memory.small_frame_bytes().unwrap_or(sizes.block_bytes);
         let cache = source.cache.read();
+        let filter = &self.channel.filter;
         let block =
-            round.read(&Query { cache: &cache, sizes, tip, filter: &self.channel.filter, reader: &self.reader });
+            round.read(&Query { cache: &cache, sizes, tip, filter, reader: &self.reader, authors: self.authors });
         let events_sent = if self.is_behind { &source.events_behind } else { &source.events_live };
         events_sent.fetch_add(block.events.len() as u64, Ordering::Relaxed);
         self.is_behind |= block.missing.is_some();

@@ -11,7 +11,7 @@ use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 use plimsoll_storage::projection::{Bookmark, BookmarkWriter, ClosedTime, Position};
 use plimsoll_wire::http::v1;
 
-use super::binding::{self, Binding};
+use super::binding::Binding;
 use super::cache::Entry;
 use super::origin::{Origin, expanded, gone};
 use crate::http::app::App;
@@ -32,8 +32,6 @@ pub(crate) struct ReaderProgress {
     /// The facts that stand for corrected ages. Their stamps are old, but the reader may not have seen these versions.
     corrected: Option<RangeInclusive<u64>>,
     binding: Option<Binding>,
-    /// Whether positions end with the binding. During an upgrade they begin to do so in the middle of a stream.
-    is_bound: bool,
 }
 
 impl ReaderProgress {
@@ -41,15 +39,7 @@ impl ReaderProgress {
     pub(crate) fn now(app: &App) -> Self {
         let next = closed_time_and_end(app);
         let position = Position { sequence: next.1, ..app.projections.position() };
-        Self {
-            position,
-            seen: next.0.clone(),
-            next,
-            seen_elsewhere: None,
-            corrected: None,
-            binding: None,
-            is_bound: false,
-        }
+        Self { position, seen: next.0.clone(), next, seen_elsewhere: None, corrected: None, binding: None }
     }
 
     /// Begins at the start of the feed, for a reader that wants no fact from before a time.
@@ -92,20 +82,20 @@ impl ReaderProgress {
         // If this node is behind, its events take facts away from the reader again, which a later node has to repeat.
         let brought = bookmark.portable.as_ref().map(|portable| portable.seen.clone()).unwrap_or_default();
         let seen = next.0.as_ref().map(|own| own.common(&brought));
-        Ok(Self { position, seen, next, seen_elsewhere, corrected, binding: None, is_bound: false })
+        Ok(Self { position, seen, next, seen_elsewhere, corrected, binding: None })
     }
 
-    /// For a position from before the upgrade of the cluster. Any age may have been corrected since, and a member that has joined later cannot
+    /// For a position from before the upgrade to 0.2.0. Any age may have been corrected since, and a member that has joined later cannot
     /// tell which. So a reader from another member gets every artifact once.
     pub(crate) fn after_upgrade(app: &App, bookmark: &Bookmark) -> Result<Self, ApiError> {
         let reader = Self::after(app, bookmark)?;
-        let starts_over = app.projections.is_upgraded() && bookmark.position.node != reader.position.node;
+        let starts_over = bookmark.position.node != reader.position.node;
         Ok(if starts_over { Self::since(app, UnixNanos::default()) } else { reader })
     }
 
     /// Makes the reader's positions valid only for readers that see the same artifacts.
-    pub(crate) fn bound_to(self, app: &App, binding: Binding) -> Self {
-        Self { binding: Some(binding), is_bound: binding::is_known_to_all(app), ..self }
+    pub(crate) fn bound_to(self, binding: Binding) -> Self {
+        Self { binding: Some(binding), ..self }
     }
 
     /// Whether the feed had changes for the reader when it began. Call it before the reader moves.
@@ -143,7 +133,6 @@ impl ReaderProgress {
     }
 
     pub(crate) fn update_seen(&mut self, app: &App) {
-        self.is_bound = self.is_bound || binding::is_known_to_all(app);
         if self.inherit() {
             self.next = closed_time_and_end(app);
             self.inherit();
@@ -187,7 +176,7 @@ impl ReaderProgress {
         let mut bookmark = Bookmark { position: self.position, portable };
         // Other members know only the incarnation.
         let names_run = app.cluster.as_ref().is_none_or(|cluster| cluster.size() == 1);
-        let binding = self.binding.as_ref().filter(|_| self.is_bound).map_or("", Binding::as_str);
+        let binding = self.binding.as_ref().map_or("", Binding::as_str);
         let mut writer = None;
         move |sequence, text| {
             bookmark.position.sequence = sequence;

@@ -12,6 +12,7 @@ use super::cache::{Artifact, Cache, Entry, Segment, Serial, State};
 use super::filter::Filter;
 use super::reader_progress::ReaderProgress;
 use super::source::{Sizes, Tip};
+use crate::projections::lost::Authors;
 
 /// The most segments that one read looks at, and the most entries whose states it asks for. Each bounds the work to a few milliseconds.
 const SEGMENTS_MAX: usize = 64;
@@ -39,6 +40,7 @@ pub(super) struct Query<'cache, 'feed> {
     pub(super) tip: Tip,
     pub(super) filter: &'feed Filter,
     pub(super) reader: &'feed ReaderProgress,
+    pub(super) authors: Authors,
 }
 
 /// The events for one write.
@@ -121,7 +123,7 @@ impl Round {
                 return Some(entry.sequence);
             };
             self.note_sent(entry.artifact);
-            if let Some(json) = &state.json {
+            if let Some(json) = state.event.as_ref().map(|event| event.json(query.authors)) {
                 block.events.push((entry.sequence, json));
                 block.bytes += json.len() + ENVELOPE_BYTES;
                 block.latest_stamp = block.latest_stamp.max(Some(state.stamp));

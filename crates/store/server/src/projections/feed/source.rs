@@ -19,12 +19,13 @@ use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep_until};
 
 use super::audience::{Audience, Channel};
-use super::cache::{Cache, Serial, State};
+use super::cache::{Cache, Event, Serial, State};
 use super::filter::{Filter, key_of};
 use crate::http::app::App;
 use crate::http::freshness;
 use crate::metrics::load;
 use crate::metrics::text_format::{counter, gauge};
+use crate::projections::lost::{self, Authors};
 
 /// A node is stale after 13 s by default, and its readers must know within 15 s.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -181,9 +182,9 @@ impl Source {
     }
 }
 
-fn encode(artifact: &ArtifactId, ArtifactState { as_of, token, winner, metadata }: &ArtifactState) -> State {
-    let Some(token) = token else { return State { as_of: *as_of, stamp: UnixNanos::default(), json: None } };
-    let change = v1::Change {
+fn encode(artifact: &ArtifactId, ArtifactState { as_of, token, winner, metadata, lost }: &ArtifactState) -> State {
+    let Some(token) = token else { return State { as_of: *as_of, stamp: UnixNanos::default(), event: None } };
+    let change = |authors| v1::Change {
         artifact_id: artifact.to_string(),
         committed_version: winner.is_some().then(|| token.to_text()),
         status: winner.as_ref().map(|winner| winner.status.to_string()),
@@ -192,11 +193,12 @@ fn encode(artifact: &ArtifactId, ArtifactState { as_of, token, winner, metadata 
         title: metadata.title.as_ref().map(ToString::to_string),
         url: metadata.url.as_ref().map(ToString::to_string),
         attributes: metadata.attributes_json(),
-        lost: Vec::new(),
+        lost: lost::decisions(lost, authors),
         retired_version: winner.is_none().then(|| token.to_text()),
     };
-    let json = serde_json::to_string(&change).expect("texts are JSON").into();
-    State { as_of: *as_of, stamp: token.stamp.time, json: Some(json) }
+    let json = |authors| serde_json::to_string(&change(authors)).expect("texts are JSON").into();
+    let event = Event { json: json(Authors::Hidden), with_authors: (!lost.is_empty()).then(|| json(Authors::Shown)) };
+    State { as_of: *as_of, stamp: token.stamp.time, event: Some(event) }
 }
 
 /// The state of the task.

@@ -32,6 +32,7 @@ use super::follower::Follower;
 use super::reader_progress::ReaderProgress;
 use super::source::{Sizes, Source};
 use crate::http::app::{App, Inner};
+use crate::projections::lost::Authors;
 
 const NOW: u64 = 1_776_000_000_000_000_000;
 
@@ -129,7 +130,7 @@ impl World {
         let reader = ReaderProgress::after(&self.app, position).unwrap();
         let permit = self.app.requests.limits.change_feeds.acquire_for(&tenant(interest.tenant)).unwrap();
         let filter = Filter::new(tenant(interest.tenant), interest.prefixes);
-        Feed(Follower::new(&self.source, filter, reader, permit).blocks().boxed())
+        Feed(Follower::new(&self.source, filter, reader, Authors::Shown, permit).blocks().boxed())
     }
 
     fn open_at(&self, interest: Interest, sequence: u64) -> Feed {

@@ -22,6 +22,7 @@ use crate::projections::feed::binding::{Binding, BoundPosition};
 use crate::projections::feed::filter::Filter;
 use crate::projections::feed::follower::Follower;
 use crate::projections::feed::reader_progress::ReaderProgress;
+use crate::projections::lost::Authors;
 use crate::projections::plane::ProjectionPlane;
 
 static LAST_EVENT_ID: HeaderName = HeaderName::from_static("last-event-id");
@@ -87,8 +88,9 @@ pub(super) async fn get_changes(
     let permit = app.requests.limits.change_feeds.acquire_as(&caller)?;
     let revoked = app.access.revoked(&headers, Need::READ_PROJECTIONS);
     let mut stopping = app.stopping.clone();
+    let authors = Authors::for_caller(&caller);
     let filter = Filter::new(caller.tenant, &readable.below(&prefix));
-    let follower = Follower::new(&plane.feed, filter, progress.bound_to(&app, binding), permit);
+    let follower = Follower::new(&plane.feed, filter, progress.bound_to(binding), authors, permit);
     let blocks = follower.blocks().take_until(revoked).take_until(async move { stopped(&mut stopping).await });
     Ok(event_stream(Body::from_stream(blocks)))
 }

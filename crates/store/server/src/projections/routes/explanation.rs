@@ -17,6 +17,7 @@ use crate::http::extract::NoQuery;
 use crate::http::prefix_access::Reader;
 use crate::http::response::cacheable_json;
 use crate::problems;
+use crate::projections::lost::{self, Authors};
 
 problems! {
     pub(super) OfArtifact: NoSuchRoute, NotProjected, InvalidField;
@@ -24,7 +25,8 @@ problems! {
 
 /// Explain the status and refs of an artifact
 ///
-/// Shows the transition that decided each field on this node, and why, and the members that have another version at this moment.
+/// Shows the transition that decided each field on this node, and why, the decisions that are or were lost, and the members
+/// that have another version at this moment.
 #[utoipa::path(
     get,
     path = "/projections/{artifact_id}/explanation",
@@ -50,6 +52,8 @@ pub(super) async fn get_explanation(
     let rows_max = if is_brief() { 1 } else { PAGE_ROWS_MAX };
     let explained = app.requests.turns.run(&caller, || explanation(&app, tenant, &artifact, rows_max)).await??;
     let (token, explanation) = explained.ok_or_else(ApiError::not_projected)?;
+    let open = app.projections.lost(tenant, &artifact).await?;
+    let settled = app.requests.turns.run(&caller, || app.projections.settled(tenant, &artifact)).await??;
     let marks = explanation.deciding_marks();
     let (status, by) = explanation.status.ok_or_else(ApiError::not_projected)?;
     let attributes = explanation.attributes.iter();
@@ -62,8 +66,8 @@ pub(super) async fn get_explanation(
         committed_version: token.to_text(),
         status: status.to_string(),
         status_by: said(&by, &caller),
-        lost: Vec::new(),
-        settled: Vec::new(),
+        lost: lost::decisions(&open.decisions, Authors::for_caller(&caller)),
+        settled: lost::decisions(&settled, Authors::for_caller(&caller)),
         title: explanation.title.as_ref().map(|(title, _)| title.to_string()),
         title_by: explanation.title.as_ref().map(|(_, by)| said(by, &caller)),
         url: explanation.url.as_ref().map(|(url, _)| url.to_string()),

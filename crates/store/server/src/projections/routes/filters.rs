@@ -14,7 +14,7 @@ use super::position::AtLeast;
 use crate::http::access::Caller;
 use crate::http::app::App;
 use crate::http::error::ApiError;
-use crate::http::extract::{any_text, time};
+use crate::http::extract::{any_text, time, true_or_false};
 use crate::http::prefix_access::Reader;
 use crate::parameters;
 
@@ -60,6 +60,8 @@ parameters! {
         /// Only artifacts whose `since` is later than this time.
         #[param(value_type = Option<String>, format = DateTime)]
         since_after: Option<UnixNanos> = time,
+        /// With `true`, only artifacts that have lost decisions, and with `false` only the others. It cannot be combined with `as_of`.
+        conflicted: Option<bool> = true_or_false,
     }
 }
 
@@ -101,6 +103,10 @@ impl Selected {
         let prefix = prefix.unwrap_or_default();
         reader.check_prefix(&prefix)?;
         let as_of = past.authorized(app, (&reader.caller, headers))?;
+        if as_of.is_some() && filters.conflicted.is_some() {
+            let rule = "cannot be combined with `as_of`, because only the present state has lost decisions";
+            return Err(ApiError::bad_request("conflicted", rule));
+        }
         let mut conditions = Conditions {
             statuses: filters.status,
             except_statuses: filters.except_status,
@@ -119,7 +125,7 @@ impl Selected {
             search: SearchText::new(filters.search.as_deref()),
             since_before: filters.since_before,
             since_after: filters.since_after,
-            conflicted: None,
+            conflicted: filters.conflicted,
             as_of: as_of.map(|as_of| as_of.time),
         };
         Ok(Self { caller: reader.caller, filter: Arc::new(filter) })

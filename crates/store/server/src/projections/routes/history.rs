@@ -105,7 +105,7 @@ async fn read(
     }))
 }
 
-fn entry(Past { fact, status, repeats }: &Past, caller: &Caller) -> Option<HistoryEntry> {
+fn entry(Past { fact, status, repeats, is_lost }: &Past, caller: &Caller) -> Option<HistoryEntry> {
     let Said { transition_id, stamp, occurred_at, author } = said(&Decider::of(fact)?, caller);
     let produced_refs = projection::produced_refs(fact.refs());
     let callback = fact.transition()?.status.is_none();
@@ -124,7 +124,7 @@ fn entry(Past { fact, status, repeats }: &Past, caller: &Caller) -> Option<Histo
         occurred_at,
         author,
         callback,
-        lost: false,
+        lost: *is_lost,
         amendments: amendments(fact, repeats, caller),
     })
 }

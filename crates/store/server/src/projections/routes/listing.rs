@@ -25,11 +25,12 @@ use crate::http::page::{self, List, Paging};
 use crate::http::response::{APPLICATION_JSON, CACHE_CONTROL};
 use crate::parameters;
 use crate::problems;
+use crate::projections::lost::{self, Authors};
 
 /// What the JSON of a page begins with.
 const BEFORE_ITEMS: &[u8] = br#"{"items":["#;
 
-type EncodeRow = fn(&Row) -> Cow<'_, [u8]>;
+type EncodeRow = fn(&Row, Authors) -> Cow<'_, [u8]>;
 
 parameters! {
     pub(super) struct Arrangement in Query {
@@ -107,14 +108,18 @@ async fn read_page(
         warnings,
         filter_groups: groups.map(|filter| (filter.spelling.clone(), filter.group.clone())).collect(),
     };
-    Ok(page_response(&page.items, encode, &without_items))
+    Ok(page_response(&page.items, (encode, Authors::for_caller(caller)), &without_items))
 }
 
 /// A row keeps its JSON for later pages, so the rows are joined as bytes.
-fn page_response(rows: &[impl AsRef<Row>], encode: EncodeRow, without_items: &ProjectionPage) -> Response {
+fn page_response(
+    rows: &[impl AsRef<Row>],
+    (encode, authors): (EncodeRow, Authors),
+    without_items: &ProjectionPage,
+) -> Response {
     let rest = serde_json::to_vec(without_items).expect("texts and numbers are JSON");
     let rest = rest.strip_prefix(BEFORE_ITEMS).expect("the items are the first field");
-    let rows = Vec::from_iter(rows.iter().map(|row| encode(row.as_ref())));
+    let rows = Vec::from_iter(rows.iter().map(|row| encode(row.as_ref(), authors)));
     let mut body =
         Vec::with_capacity(BEFORE_ITEMS.len() + rows.iter().map(|row| row.len() + 1).sum::<usize>() + rest.len());
     body.extend(BEFORE_ITEMS);
@@ -126,18 +131,23 @@ fn page_response(rows: &[impl AsRef<Row>], encode: EncodeRow, without_items: &Pr
     ([(header::CONTENT_TYPE, APPLICATION_JSON), (header::CACHE_CONTROL, CACHE_CONTROL)], body).into_response()
 }
 
-fn json_without_refs(row: &Row) -> Cow<'_, [u8]> {
-    row.encoded(|summary| json_of(&item(summary))).into()
+/// All readers share the JSON that a row keeps, so a row with authors keeps none.
+fn json_without_refs(row: &Row, authors: Authors) -> Cow<'_, [u8]> {
+    if row.lost.is_empty() {
+        row.encoded(|summary| json_of(&item(summary, Authors::Hidden))).into()
+    } else {
+        json_of(&item(row, authors)).into()
+    }
 }
 
-fn json_with_refs(row: &Row) -> Cow<'_, [u8]> {
-    let Some(refs) = &row.refs else { return json_without_refs(row) };
+fn json_with_refs(row: &Row, authors: Authors) -> Cow<'_, [u8]> {
+    let Some(refs) = &row.refs else { return json_without_refs(row, authors) };
     let occurred_at = row.winner.place.occurred_at().map(UnixNanos::to_text);
-    json_of(&ProjectionSummary { occurred_at, produced_refs: Some(produced_refs(refs)), ..item(row) }).into()
+    json_of(&ProjectionSummary { occurred_at, produced_refs: Some(produced_refs(refs)), ..item(row, authors) }).into()
 }
 
-fn item(summary: &Summary) -> ProjectionSummary {
-    let Summary { artifact, winner, metadata, token } = summary;
+fn item(summary: &Summary, authors: Authors) -> ProjectionSummary {
+    let Summary { artifact, winner, metadata, lost, token } = summary;
     let token = token.to_text();
     ProjectionSummary {
         artifact_id: artifact.as_str().to_owned(),
@@ -150,7 +160,7 @@ fn item(summary: &Summary) -> ProjectionSummary {
         transition_id: winner.transition.as_str().to_owned(),
         updated_at: updated_at(&token).to_owned(),
         committed_version: token,
-        lost: Vec::new(),
+        lost: lost::decisions(lost, authors),
         occurred_at: None,
         produced_refs: None,
     }

@@ -4,6 +4,7 @@ use http::HeaderMap;
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_storage::projection::{AsOf, UnknownArtifacts};
 use plimsoll_wire::http::v1::UnknownPast;
+use plimsoll_wire::problem::Kind;
 
 use crate::http::access::{Caller, Scope};
 use crate::http::app::App;
@@ -39,6 +40,14 @@ pub(super) fn authorize_removed(app: &App, (caller, headers): (&Caller, &HeaderM
         app.authorize(headers, Scope::Read)?;
     }
     Ok(())
+}
+
+/// The same for a read that leaves those out instead of refusing.
+pub(super) fn may_read_removed(app: &App, reader: (&Caller, &HeaderMap)) -> Result<bool, ApiError> {
+    match authorize_removed(app, reader) {
+        Err(error) if error.kind() == Kind::Unauthenticated => Ok(false),
+        outcome => outcome.map(|()| true),
+    }
 }
 
 pub(super) fn unknown_past(UnknownArtifacts { count, named }: UnknownArtifacts) -> Option<UnknownPast> {

@@ -21,6 +21,7 @@ use crate::http::extract::{Query, check_none_match, matches_none};
 use crate::http::prefix_access::Reader;
 use crate::http::response::{cacheable_json, entity_tag};
 use crate::problems;
+use crate::projections::lost::{self, Authors};
 
 problems! {
     OfProjection: NoSuchRoute, NotProjected, InvalidField, PositionGone, PastUnknown, NotYetReplicated;
@@ -28,7 +29,7 @@ problems! {
 
 /// Read the status of an artifact
 ///
-/// Returns the status, the transition that set it, title, URL, attributes and all refs, as of one version.
+/// Returns the status, the transition that set it, title, URL, attributes, all refs and the lost decisions, as of one version.
 ///
 /// If the id of an artifact is also a route, such as `changes`, percent-encode one of its letters.
 #[utoipa::path(
@@ -70,7 +71,7 @@ pub(super) async fn get_projection(
 async fn read_past(app: &App, caller: &Caller, artifact: ArtifactId, as_of: AsOf) -> Result<Response, ApiError> {
     let read = || app.projections.projection_as_of(&caller.tenant, &artifact, as_of);
     match app.requests.turns.run(caller, read).await?? {
-        Then::Known(whole) => Ok(cacheable_json(&body(artifact, whole))),
+        Then::Known(whole) => Ok(cacheable_json(&body(artifact, whole, caller))),
         Then::Absent => Err(ApiError::new(Kind::NotProjected, "the artifact had no status at that time")),
         Then::Unknown => {
             let detail = "the state at that time is unknown, because the artifact was deleted and purged since then";
@@ -90,11 +91,11 @@ async fn read(app: &App, caller: &Caller, artifact: ArtifactId, headers: &Header
     let Some(whole) = app.requests.turns.run(caller, read).await?? else {
         return Err(cursor::not_found(app, tenant, &artifact).await);
     };
-    let body = body(artifact, whole);
+    let body = body(artifact, whole, caller);
     Ok(([(header::ETAG, entity_tag(&body.committed_version))], cacheable_json(&body)).into_response())
 }
 
-fn body(artifact: ArtifactId, whole: Whole) -> v1::Projection {
+fn body(artifact: ArtifactId, whole: Whole, caller: &Caller) -> v1::Projection {
     let token = whole.token.to_text();
     v1::Projection {
         artifact_id: artifact.into(),
@@ -107,7 +108,7 @@ fn body(artifact: ArtifactId, whole: Whole) -> v1::Projection {
         title: whole.metadata.title.map(String::from),
         url: whole.metadata.url.map(String::from),
         produced_refs: produced_refs(&whole.refs),
-        lost: Vec::new(),
+        lost: lost::decisions(&whole.lost, Authors::for_caller(caller)),
         updated_at: updated_at(&token).to_owned(),
         committed_version: token,
     }

@@ -5,6 +5,7 @@ mod batches;
 mod conflicts;
 mod events;
 mod filters;
+mod lost;
 mod many_readers;
 mod positions;
 mod reads;
@@ -38,6 +39,7 @@ use tower::ServiceExt;
 use crate::http::access::{Access, BearerToken};
 use crate::http::app::{App, Inner, RequestState};
 use crate::http::cors::CorsOrigins;
+use crate::http::prefix_access::PrefixLists;
 use crate::http::rate_limits::{Rate, RateLimits};
 use crate::metrics::Metrics;
 
@@ -47,6 +49,9 @@ const WRITE: &str = "Bearer write-only";
 const ADMIN: &str = "Bearer of-an-admin";
 const JOB: &str = "Bearer of-a-job";
 const OTHER: &str = "Bearer of-another-tenant";
+
+/// It can read only under `ours/`.
+const LIMITED: &str = "Bearer limited";
 
 /// Later than all stamps of these tests.
 const FUTURE: &str = "2027-01-01T00:00:00.000000000+00:00/0000000000000001/0000000000000001";
@@ -83,8 +88,18 @@ impl Node {
 
     /// Readers without a token see the projections of `tenant`.
     fn open_to(tenant: Option<&str>, rate: Option<Rate>, free_bytes: FreeBytes, clock: WallClock) -> (Self, Writer) {
+        Self::numbered(7, tenant, rate, free_bytes, clock)
+    }
+
+    fn numbered(
+        node: u64,
+        tenant: Option<&str>,
+        rate: Option<Rate>,
+        free_bytes: FreeBytes,
+        clock: WallClock,
+    ) -> (Self, Writer) {
         let options = Options { reserve_bytes: 1, free_bytes: Arc::clone(&free_bytes), ..Options::unlimited(clock) };
-        let identity = StoredIdentity { node: NodeId::new(7), incarnation: 9 };
+        let identity = StoredIdentity { node: NodeId::new(node), incarnation: 9 };
         let (projections, writer) = Projections::open(Arc::new(Memory::new()), identity, &options).unwrap();
         let tokens = [
             "one:all-of-it:read+write",
@@ -94,7 +109,7 @@ impl Node {
             "one:of-a-job:write:job",
             "two:of-another-tenant:read+write",
         ];
-        let tokens: Vec<BearerToken> = tokens.iter().map(|text| text.parse().unwrap()).collect();
+        let tokens = tokens.iter().map(|text| text.parse().unwrap()).chain([limited_token()]).collect();
         let (stop, stopping) = watch::channel(false);
         let app = App::new(Inner {
             requests: RequestState::default(),
@@ -158,6 +173,15 @@ impl Node {
         assert_eq!(answer.status, 201, "{answer:?}");
         answer.text("committed_version")
     }
+}
+
+fn limited_token() -> BearerToken {
+    let prefixes = PrefixLists { both: Some(vec!["ours/".to_owned()]), ..PrefixLists::default() };
+    "one:limited:projections:read".parse::<BearerToken>().unwrap().limited(prefixes).unwrap()
+}
+
+fn anonymous(path: &str) -> Call {
+    Call(Request::builder().uri(path), Body::empty())
 }
 
 fn rate(per_second: u32, burst: u32) -> Option<Rate> {

@@ -20,7 +20,7 @@ use crate::projections::plane::ProjectionPlane;
 
 problems! {
     OfTransition with JSON_BODY: UnknownPendingRef, TransitionConflict, ResolvedRefConflict, ProjectionMoved,
-        ClockFenced, AheadOfClock, UnverifiableRef, UpgradeNeeded, UnderReplicated, DiskFull, QuotaExceeded;
+        ClockFenced, AheadOfClock, UnverifiableRef, UnderReplicated, DiskFull, QuotaExceeded;
 }
 
 /// Post a transition

@@ -21,6 +21,7 @@ pub(super) struct Listed<'a> {
     pub(super) id: &'a str,
     /// The sequence of its head.
     pub(super) sequence: u64,
+    pub(super) is_conflicted: bool,
     status: &'a str,
     since: UnixNanos,
     title: Option<&'a str>,
@@ -34,7 +35,9 @@ impl<'a> Listed<'a> {
         let Some(winner) = &projection.winner else { return Ok(None) };
         let title = projection.registers.title.as_ref().map(|title| title.value.as_str());
         let (sequence, attributes) = (head.base.sequence, head.attributes()?);
-        Ok(Some(Self { id, sequence, status: winner.status.as_str(), since: winner.since(), title, attributes }))
+        let is_conflicted = !projection.decisions.lost().is_empty();
+        let status = winner.status.as_str();
+        Ok(Some(Self { id, sequence, is_conflicted, status, since: winner.since(), title, attributes }))
     }
 
     /// A list may have a text twice.

@@ -23,6 +23,9 @@ const ROW_BYTES: usize = 1_024;
 /// What a decoded attribute takes besides its name and its value.
 const ATTRIBUTE_BYTES: usize = 64;
 
+/// The most that a lost decision takes with its texts.
+const LOST_DECISION_BYTES: usize = 512;
+
 /// An artifact on a page.
 #[derive(Debug)]
 pub struct Row {
@@ -105,6 +108,7 @@ impl Weighter<u64, Arc<Row>> for RowBytes {
         // Each other text is there twice.
         (ROW_BYTES
             + refs
+            + row.lost.len() * LOST_DECISION_BYTES
             + values * ATTRIBUTE_BYTES
             + 2 * (row.artifact.as_str().len() + title + url + row.named_bytes)) as u64
     }

@@ -80,7 +80,9 @@ impl<'a> Scan<'a> {
         if filter.as_of.is_some() {
             // Rows of the past are never cached, so nothing shares them.
             for row in page.items.iter_mut().filter_map(Arc::get_mut) {
-                projections.set_present_token(tenant, row.summary_mut()).await?;
+                let summary = row.summary_mut();
+                summary.lost.clear();
+                projections.set_present_token(tenant, summary).await?;
             }
         }
         Ok(page)
@@ -277,7 +279,9 @@ impl<'a> Scan<'a> {
         let may_have_one = |alternatives: &Vec<AttributeFilter>| {
             alternatives.iter().any(|alternative| head.may_have_attribute_text(&alternative.value))
         };
+        let is_conflicted = filter.as_of.is_none() && !head.base.projection.decisions.lost().is_empty();
         if !self.selects_status(&winner.status)
+            || filter.conflicted.is_some_and(|wanted| wanted != is_conflicted)
             || !filter.allows_since(winner.since())
             || !filter.conditions.attributes.iter().all(may_have_one)
         {

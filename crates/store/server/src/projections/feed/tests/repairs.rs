@@ -30,7 +30,10 @@ impl World {
 
     fn caches_secret(&self) -> bool {
         let cache = self.source.cache.read();
-        let mut events = cache.artifacts.values().filter_map(|artifact| artifact.state.as_ref()?.json.as_deref());
+        let mut events = cache
+            .artifacts
+            .values()
+            .filter_map(|artifact| artifact.state.as_ref()?.event.as_ref().map(|event| &*event.json));
         events.any(|json| json.contains(SECRET))
     }
 }

@@ -1,11 +1,7 @@
 //! Who sees a conflict between two artifacts.
 
 use super::*;
-use crate::http::prefix_access::PrefixLists;
 use crate::tests::old_conflict;
-
-/// It can read only under `ours/`.
-const LIMITED: &str = "Bearer limited";
 
 async fn with_conflict(winner: &str, loser: &str) -> Node {
     let engine = Arc::new(Memory::new());
@@ -14,9 +10,7 @@ async fn with_conflict(winner: &str, loser: &str) -> Node {
     let (projections, writer) = Projections::open(Arc::clone(&engine) as _, identity, &options).unwrap();
     tokio::spawn(writer.run_as_tasks(|| async {}));
     old_conflict::store(&projections, &*engine, winner, loser).await;
-    let token = |secret| format!("one:{secret}:projections:read").parse::<BearerToken>().unwrap();
-    let prefixes = PrefixLists { both: Some(vec!["ours/".to_owned()]), ..PrefixLists::default() };
-    let access = Access::new(vec![token("all-of-it"), token("limited").limited(prefixes).unwrap()], None);
+    let access = Access::new(vec!["one:all-of-it:projections:read".parse().unwrap(), limited_token()], None);
     let app = App::new(Inner { projections, access, ..App::in_memory().0.into_inner() });
     let router = crate::tests::router(Router::new(), &app, &CorsOrigins::None);
     Node { app, router, stop: watch::Sender::new(false) }

@@ -20,10 +20,6 @@ fn with_open_projections() -> Node {
     node
 }
 
-fn anonymous(path: &str) -> Call {
-    Call(Request::builder().uri(path), Body::empty())
-}
-
 #[tokio::test]
 async fn the_log_is_paged_in_both_orders_and_only_at_its_own_node() {
     let node = Node::new();

@@ -72,7 +72,7 @@ pub(super) async fn follow_writes(
         (None, Some(since)) => ReaderProgress::since(&app, since),
         (None, None) => ReaderProgress::now(&app),
     };
-    let progress = progress.bound_to(&app, binding);
+    let progress = progress.bound_to(binding);
     // A first request does not wait. If its response were lost, the next would start later, and miss the writes in between.
     let wait = position.and_then(|_| preferred_wait(&headers));
     let mut follower = Follower { app: &app, reader, selection, limit: Limit::or_max(limit), progress };

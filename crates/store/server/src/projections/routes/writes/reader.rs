@@ -12,7 +12,7 @@ use crate::http::access::Caller;
 use crate::http::app::App;
 use crate::http::error::ApiError;
 use crate::projections::routes::amendments::amendments;
-use crate::projections::routes::past::authorize_removed;
+use crate::projections::routes::past::{authorize_removed, may_read_removed};
 use crate::projections::routes::projection::produced_refs;
 
 const CHALLENGE: HeaderValue = HeaderValue::from_static("Bearer realm=\"plimsoll\"");
@@ -30,16 +30,16 @@ impl Reader {
             let detail = "only readers with an API token can select writes by author";
             return Err(ApiError::new(Kind::Unauthenticated, detail).header(WWW_AUTHENTICATE, CHALLENGE));
         }
-        let sees_removed = match authorize_removed(app, (&caller, headers)) {
-            Ok(()) => true,
-            Err(error) if error.kind() == Kind::Unauthenticated && !selection.is_only_deletions => false,
-            Err(error) => return Err(error),
-        };
-        Ok(Self { caller, sees_removed })
+        if selection.is_only_deletions {
+            authorize_removed(app, (&caller, headers))?;
+            return Ok(Self { caller, sees_removed: true });
+        }
+        Ok(Self { sees_removed: may_read_removed(app, (&caller, headers))?, caller })
     }
 
     /// `None` if the reader may not see the write.
-    pub(super) fn item(&self, Logged { fact, is_hidden, is_superseded, repeats, .. }: &Logged) -> Option<LoggedWrite> {
+    pub(super) fn item(&self, write: &Logged) -> Option<LoggedWrite> {
+        let Logged { fact, is_hidden, is_superseded, is_lost, repeats, .. } = write;
         if !self.sees_removed && (*is_hidden || fact.live_transition().is_none()) {
             return None;
         }
@@ -62,7 +62,7 @@ impl Reader {
             url: metadata.url.map(String::from),
             hidden: *is_hidden,
             superseded: *is_superseded,
-            lost: false,
+            lost: *is_lost,
             amendments: amendments(fact, repeats, &self.caller),
         })
     }

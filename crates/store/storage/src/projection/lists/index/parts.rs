@@ -11,7 +11,7 @@ use crate::projection::lists::listed::{Field, Listed};
 /// What is built, and evicted, as a whole.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Part {
-    /// The ids, the statuses and their times. Every other part needs it, so it sorts first.
+    /// The ids, the statuses, their times, and which rows have conflicts. Every other part needs it, so it sorts first.
     Base,
     Column(Field),
     Ranking(ListOrder),

@@ -1,7 +1,7 @@
 //! The rows that a filter selects.
 //!
-//! Its conditions for statuses and attributes are unions and intersections of sets, which take microseconds. The *rest*, which is the
-//! prefixes, the times and the searches, has to look at rows. A page tests only the rows that it comes to, and a count tests all.
+//! Its conditions for statuses, attributes and conflicts are unions and intersections of sets, which take microseconds. The *rest*, which
+//! is the prefixes, the times and the searches, has to look at rows. A page tests only the rows that it comes to, and a count tests all.
 
 use std::borrow::Cow;
 
@@ -93,6 +93,11 @@ fn candidates<'a>(tables: &'a Tables, filter: &ListFilter) -> Cow<'a, RowSet> {
     if conditions.has_any_for_status() {
         let allowed = tables.statuses.allowed(conditions).map(|number| tables.statuses.column.rows_of(number));
         wanted.push(RowSet::union(&Vec::from_iter(allowed)));
+    }
+    match filter.conflicted {
+        Some(true) => wanted.push(Cow::Borrowed(&tables.conflicted)),
+        Some(false) => unwanted.push(&tables.conflicted),
+        None => {}
     }
     for condition in conditions.for_attributes() {
         match condition {

@@ -8,6 +8,7 @@ use super::column::Column;
 use super::ids::Ids;
 use super::parts::{Contents, Part};
 use super::ranking::Ranking;
+use super::row_set::RowSet;
 use super::slices::Slices;
 use super::statuses::Statuses;
 use super::words::Words;
@@ -18,6 +19,8 @@ use crate::projection::lists::listed::{Field, Listed};
 pub(crate) struct Tables {
     pub(super) ids: Ids,
     pub(super) statuses: Statuses,
+    /// The rows that have lost decisions.
+    pub(super) conflicted: RowSet,
     /// By row, the sequence of its head.
     pub(super) sequences: Slices<u64>,
     pub(super) parts: BTreeMap<Part, Contents>,
@@ -31,6 +34,11 @@ impl Tables {
             let row = *row.get_or_insert_with(|| self.ids.add(artifact.id));
             self.statuses.set(row, artifact.status(), artifact.since());
             self.sequences.set(row, &[artifact.sequence]);
+            if artifact.is_conflicted {
+                self.conflicted.insert(row);
+            } else {
+                self.conflicted.remove(row);
+            }
         }
         let Some(row) = row else { return };
         let wanted = self.parts.iter_mut().filter(|(part, _)| is_wanted(part));
@@ -41,6 +49,7 @@ impl Tables {
         let Some(row) = self.ids.row_of(id) else { return };
         self.parts.values_mut().for_each(|contents| contents.remove(&self.ids, row));
         self.statuses.remove(row);
+        self.conflicted.remove(row);
         self.ids.remove(row);
     }
 
@@ -58,7 +67,10 @@ impl Tables {
     pub(super) fn bytes_of(&self, part: &Part) -> usize {
         match self.parts.get(part) {
             Some(contents) => size_of::<Contents>() + contents.bytes(),
-            None => size_of::<Self>() + self.ids.bytes() + self.statuses.bytes() + self.sequences.bytes(),
+            None => {
+                let of_states = self.statuses.bytes() + self.conflicted.bytes() + self.sequences.bytes();
+                size_of::<Self>() + self.ids.bytes() + of_states
+            }
         }
     }
 
