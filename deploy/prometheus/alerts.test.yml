@@ -27,6 +27,31 @@ tests:
       - alertname: PlimsollRepositoryUnreadable
         eval_time: 16m
 
+  - name: a conflict alerts once for its tenant after a day, until it is settled
+    interval: 1m
+    input_series:
+      - series: plimsoll_oldest_conflict_age_seconds{job="plimsoll", instance="eu", tenant="acme"}
+        values: 85800+60x19 0x5
+      - series: plimsoll_oldest_conflict_age_seconds{job="plimsoll", instance="us", tenant="acme"}
+        values: 85800+60x19 0x5
+      - series: plimsoll_oldest_conflict_age_seconds{job="plimsoll", instance="eu", tenant="other"}
+        values: 0+60x25
+    alert_rule_test:
+      - alertname: PlimsollDecisionLost
+        eval_time: 10m
+      - alertname: PlimsollDecisionLost
+        eval_time: 17m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: plimsoll, tenant: acme}
+            exp_annotations:
+              summary: "A conflict of the tenant acme has been open for over a day: plimsoll list --conflicted shows it"
+              description: >-
+                Two writers decided differently without knowing of each other, and the later decision has won. With the tenant's token,
+                `plimsoll get ARTIFACT` shows the lost decision, and the commands that keep the status or bring the lost one back.
+              section: docs/operate/troubleshooting.md#a-decision-is-lost
+      - alertname: PlimsollDecisionLost
+        eval_time: 21m
+
   - name: a job that scrapes without a token alerts once
     interval: 1m
     input_series:

@@ -276,6 +276,19 @@ groups:
             winner. To see the losing write, run `plimsoll artifacts explain ARTIFACT` with the tenant's token.
           section: docs/operate/troubleshooting.md#alerts
 
+      # All members report the same conflicts, so one alert for each tenant is enough.
+      - alert: PlimsollDecisionLost
+        expr: max by (job, tenant) (plimsoll_oldest_conflict_age_seconds) > 24 * 3600
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A conflict of the tenant {{ $labels.tenant }} has been open for over a day: plimsoll list --conflicted shows it"
+          description: >-
+            Two writers decided differently without knowing of each other, and the later decision has won. With the tenant's token,
+            `plimsoll get ARTIFACT` shows the lost decision, and the commands that keep the status or bring the lost one back.
+          section: docs/operate/troubleshooting.md#a-decision-is-lost
+
   - name: plimsoll-cluster
     rules:
       - alert: PlimsollNotReady
