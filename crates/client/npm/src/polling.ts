@@ -40,9 +40,12 @@ export class Polling {
   /** Ends only by the signal. */
   async #repeat(kinds: readonly Kind[], backsOff: "always" | "after failures", signal: AbortSignal): Promise<never> {
     const pauses = new BackOff(PAUSE_MS);
+    let hurried = this.#pauses.signal;
     for (;;) {
-      await sleep(jittered(pauses.next()), anyOf(signal, this.#pauses.signal)).catch(() => {});
+      await sleep(jittered(pauses.next()), anyOf(signal, hurried)).catch(() => {});
       signal.throwIfAborted();
+      // A poll may lack a change that the page learns of while it runs, so the next one must not wait then.
+      hurried = this.#pauses.signal;
       const hasSucceeded = await this.#poll(kinds, signal);
       if (hasSucceeded && backsOff === "after failures") pauses.reset();
     }

@@ -158,6 +158,23 @@ test("without a feed a post is confirmed by a poll at once, and does not flip ba
   assert.deepEqual(seen.list.filter(Boolean), ["draft", "merged", "released"]);
 });
 
+test("without a feed a post that is accepted during a poll is confirmed by another one at once", async (t) => {
+  const world = World.of(t, { near: 10 });
+  world.post("a", "draft");
+  world.near.set("full");
+  const { live, mount } = world.store();
+  const list = mount(live.listQuery());
+  await world.pass(100_000);
+  world.requests.length = 0;
+  world.near.workMs = 1_000;
+  while (!world.requests.includes("near /projections")) await world.pass(100);
+  await world.pass(100);
+  world.near.workMs = 0;
+  await world.settle(live.post({ artifact_id: "a", status: "merged" }));
+  await world.pass(2_000);
+  assert.deepEqual([statuses(list.data()), list.data()[0].optimistic], [["a merged"], undefined]);
+});
+
 test("queries that are cached but unmounted keep a post until they have the node's version", async (t) => {
   for (const feed of ["timely", "late", "blocked"]) {
     await t.test(`with a ${feed} feed`, async (t) => {
