@@ -16,6 +16,7 @@ export type Comparison = Schemas["Comparison"];
 export type Cursor = Schemas["Cursor"];
 export type HistoryEntry = Schemas["HistoryEntry"];
 export type HistoryPage = Schemas["HistoryPage"];
+export type LostDecision = Schemas["LostDecision"];
 export type NearestGreen = Schemas["NearestGreen"];
 export type NewTransition = Schemas["NewTransition"];
 export type Projection = Schemas["Projection"];

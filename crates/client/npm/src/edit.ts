@@ -3,12 +3,16 @@
 import { checked } from "./attributes.js";
 import type { NewTransition } from "./client.js";
 import { latest, millisOf, type NodeClock, timeOf } from "./clock.js";
+import type { Winner } from "./losses.js";
 import { uuidV7 } from "./nodes.js";
 import { isProblem, ProblemError } from "./problem.js";
 import type { Identity } from "./user.js";
 
 /** An older edit is not sent, in milliseconds. Nodes forget a deletion after this long, so it could undo one. */
 const AGE_MS_MAX = 7 * 24 * 3_600_000;
+
+/** How long a status that a node has accepted is watched, in milliseconds. Its user may return after some weeks. */
+const DECISION_AGE_MS_MAX = 30 * 24 * 3_600_000;
 
 /** A time that is further ahead of the node's clock than this many milliseconds comes from a clock that runs fast. */
 const AHEAD_MS_MAX = 1_000;
@@ -25,14 +29,16 @@ export interface Edit {
   readonly id: string;
   /**
    * - `pending`: no node has accepted it yet. It is sent again until one answers.
-   * - `lost`: a node has accepted it, but a later change or a deletion wins over some of it.
+   * - `lost`: a node has accepted it, but a later change or a deletion wins over some of it. That may show only after a partition.
    * - `failed`: a node has refused it, or is too old to be sent.
    */
   readonly state: "pending" | "lost" | "failed";
-  /** If an edit has lost or failed in another page, only its `artifact_id` and `transition_id` are left. */
+  /** If an edit has ended in another page, only its `artifact_id`, `transition_id` and `status` are left. */
   readonly post: NewTransition;
   /** Why it has lost or failed, or why the last attempt of a pending one did not succeed. In English. */
   readonly reason?: string;
+  /** What has won over a lost edit, if a node has told that. */
+  readonly winner?: Winner;
 }
 
 /** An edit with all that is needed to send it. This is the stored format, so later releases have to read it. */
@@ -41,10 +47,16 @@ export interface EditRecord {
   id: string;
   /** As the page has given it. */
   post: NewTransition;
-  state: Edit["state"];
-  /** When it has lost or failed, by the node's clock. */
+  /** `accepted` is for a status that may still lose. Such a record has a storage of its own, and is not listed. */
+  state: Edit["state"] | "accepted";
+  /** When it was accepted, or has lost or failed, by the node's clock. */
   endedAt?: string | undefined;
   reason?: string | undefined;
+  winner?: Winner | undefined;
+  /** A version of the artifact in which the accepted status has not lost. */
+  checkedVersion?: string | undefined;
+  /** Whether the page had the artifact at the click. */
+  sawArtifact?: boolean | undefined;
   /** Absent until the `token` function has returned a token. */
   author?: Identity | undefined;
   ifMatch?: string | undefined;
@@ -73,7 +85,6 @@ export function newEdit(
     ...rest,
     ...(Object.keys(attributes).length > 0 && { attributes }),
     transition_id: rest.transition_id ?? id,
-    produced_refs: rest.produced_refs ?? [],
   };
   // A copy, because the page may change its lists before the edit is sent.
   const copy = JSON.parse(JSON.stringify(post));
@@ -85,6 +96,7 @@ export function replacePost(edit: EditRecord, given: LivePost, id = edit.id): vo
   const { post, ifMatch } = newEdit(given, edit.wallMs, id);
   const isSameStatus = post.artifact_id === edit.post.artifact_id && post.status === edit.post.status;
   if (!isSameStatus) edit.shownSince = undefined;
+  if (post.artifact_id !== edit.post.artifact_id) edit.sawArtifact = undefined;
   // The condition may have been moved past the user's own edits since the click.
   const hasSameCondition = post.artifact_id === edit.post.artifact_id && ifMatch === edit.givenIfMatch;
   Object.assign(edit, { id, post }, hasSameCondition ? {} : { ifMatch, givenIfMatch: ifMatch });
@@ -95,6 +107,11 @@ export function reasonOf(error: unknown): string {
   if (isProblem(error, "projection-moved")) return "the artifact has changed since the version in if_match";
   if (error instanceof ProblemError) return error.problem.detail;
   return error instanceof Error ? error.message : String(error);
+}
+
+/** People often share a token, so the node has to report a conflict even between two posts of one author. */
+export function byPerson({ post }: EditRecord): NewTransition {
+  return { by_person: true, ...post };
 }
 
 export function conditionOf({ ifMatch }: EditRecord): { "If-Match"?: string; "If-None-Match"?: string } {
@@ -128,5 +145,5 @@ export function isExpired(edit: EditRecord, clock: NodeClock): boolean {
   const { nowMs } = clock;
   if (nowMs === undefined) return false;
   const time = edit.endedAt ?? edit.time ?? timeOfClick(edit, nowMs) ?? "";
-  return nowMs - millisOf(time) > AGE_MS_MAX;
+  return nowMs - millisOf(time) > (edit.state === "accepted" ? DECISION_AGE_MS_MAX : AGE_MS_MAX);
 }

@@ -1,16 +1,18 @@
 // The life of a page's edits. Each is shown and stored at its click, sent as its user, and reported if it does not take effect.
 
-import type { Accepted } from "./client.js";
+import type { Accepted, HistoryPage } from "./client.js";
 import { justAfter, latest, type NodeClock, timeOf } from "./clock.js";
+import { Decisions } from "./decisions.js";
 import { dateEdit, type Edit, type EditRecord, isExpired, type LivePost, newEdit, reasonOf } from "./edit.js";
+import type { Feed } from "./feed.js";
+import { describeLoss, explainLoss, isOvertaken, type Loss, type Report } from "./losses.js";
 import { Outbox, PostponedError, type Receipt } from "./outbox.js";
 import { listenToWindow } from "./page.js";
-import type { Loss, Posts } from "./posts.js";
+import type { Posts } from "./posts.js";
 import { isProblem } from "./problem.js";
 import { EDITS_MAX, EditStorage } from "./storage.js";
 import type { Match, Session } from "./user.js";
-import { isOlderState, type Versioned, versionOf } from "./versions.js";
-import { atMost } from "./waiting.js";
+import { atMost, sleep } from "./waiting.js";
 
 /** How long an edit of another tab is left to that tab, in milliseconds. */
 const OTHER_TAB_MS = 3_000;
@@ -18,15 +20,20 @@ const OTHER_TAB_MS = 3_000;
 /** A click that is older than this many milliseconds was made in an earlier page, which saw other versions. */
 const CLICK_MS_MAX = 1_000;
 
-/** How long the report of a lost status waits for a node to say whether the artifact is deleted, in milliseconds. */
+/** How long the report of a lost status waits for a node to say what has won, in milliseconds. */
 const EXPLANATION_MS = 3_000;
+
+/** The pauses before each read of a history, in milliseconds. Behind a load balancer, a read may reach a node that lags. */
+const HISTORY_PAUSES_MS = [0, 500, 2_000];
 
 interface Surroundings {
   session: Session;
   clock: NodeClock;
   posts: Posts;
-  storage: EditStorage;
-  readVersion(artifact: string): Promise<Versioned>;
+  feed: Feed;
+  endpoints: readonly string[];
+  /** Whether `localStorage` is used. */
+  isStored: boolean;
   /** `list` has changed. */
   onChange(): void;
   /** A node has accepted or refused an edit. */
@@ -34,11 +41,12 @@ interface Surroundings {
 }
 
 export class Edits {
+  readonly decisions: Decisions;
   readonly #session: Session;
   readonly #clock: NodeClock;
   readonly #posts: Posts;
   readonly #storage: EditStorage;
-  readonly #readVersion: Surroundings["readVersion"];
+  readonly #feed: Feed;
   readonly #onChange: () => void;
   readonly #onAnswer: () => void;
   readonly #outbox: Outbox;
@@ -51,6 +59,10 @@ export class Edits {
   readonly #held = new Set<EditRecord>();
   /** The accepted edits whose status has lost, until it is known to what. They are still listed as pending. */
   readonly #explanations = new Map<EditRecord, Promise<void>>();
+  /** What else these edits have lost meanwhile. */
+  readonly #otherLosses = new WeakMap<EditRecord, Loss>();
+  /** The artifacts whose edits other tabs have stored or removed since this one has read the storage. */
+  readonly #editedElsewhere = new Set<string>();
   /** Pending edits whose end another tab has reported, and the user has dismissed there. */
   readonly #dismissed = new WeakSet<EditRecord>();
   #list: readonly Edit[] | undefined;
@@ -58,27 +70,36 @@ export class Edits {
   #closingGuard: AbortController | undefined;
   #adoption: ReturnType<typeof setTimeout> | undefined;
 
-  constructor({ session, clock, posts, storage, readVersion, onChange, onAnswer }: Surroundings) {
+  constructor({ session, clock, posts, feed, endpoints, isStored, onChange, onAnswer }: Surroundings) {
     this.#session = session;
     this.#clock = clock;
     this.#posts = posts;
-    this.#storage = storage;
-    this.#readVersion = readVersion;
+    this.#storage = new EditStorage("edits", endpoints, isStored);
+    this.#feed = feed;
     this.#onChange = onChange;
     this.#onAnswer = onAnswer;
     this.#outbox = new Outbox(session, clock, {
       onChange: (edit) => this.#keep(edit),
       onReceipt: (edit, receipt) => this.#noteReceipt(edit, receipt),
     });
+    this.decisions = new Decisions({
+      session,
+      clock,
+      feed,
+      storage: new EditStorage("decisions", endpoints, isStored),
+      isEdited: (artifact) => this.#hasPending(artifact),
+      onLost: (decision, history) => this.#conclude(this.#listed.get(decision.id) ?? decision, ["status"], history),
+    });
   }
 
   /** It is the same array until it changes. */
   get list(): readonly Edit[] {
-    this.#list ??= [...this.#listed.values()].map(({ id, state, post, reason }) => ({
+    this.#list ??= [...this.#listed.values()].map(({ id, state, post, reason, winner }) => ({
       id,
-      state,
+      state: state as Edit["state"],
       post,
       ...(reason !== undefined && { reason }),
+      ...(winner !== undefined && { winner }),
     }));
     return this.#list;
   }
@@ -105,6 +126,7 @@ export class Edits {
     this.#running.abort();
     clearTimeout(this.#adoption);
     this.#outbox.stop();
+    this.decisions.stop();
     this.#guardClosing();
   }
 
@@ -115,6 +137,7 @@ export class Edits {
     // The storage has no values of an edit that has ended.
     if (stored !== undefined) return stored.state === "pending" ? stored : { ...stored, post: edit.post };
     if (Date.now() - clickedAt < CLICK_MS_MAX) {
+      this.#catchUpWithOtherTabs(edit.post.artifact_id);
       const { earliestMs } = this.#clock;
       const seen = this.#posts.seenBefore(edit);
       edit.steadyMs = performance.now();
@@ -124,6 +147,7 @@ export class Edits {
       );
       edit.ifMatch = seen.ifMatch;
       edit.shownSince = seen.since;
+      edit.sawArtifact = seen.exists;
       dateEdit(edit, this.#clock);
     }
     // If the `token` function fails, as it may offline, the click is that of the user whose data the page shows.
@@ -161,7 +185,11 @@ export class Edits {
 
   /** A later change wins over some fields of an accepted edit, or a deletion hides it. */
   noteLoss(edit: EditRecord, loss: Loss): void {
-    if (!this.#explanations.has(edit)) this.#report(edit, "lost", describeLoss(loss));
+    if (this.#explanations.has(edit)) this.#otherLosses.set(edit, loss);
+    if (this.#explanations.has(edit) || edit.state !== "pending") return;
+    if (loss === "deleted" || loss.includes("status")) this.decisions.forget(edit);
+    this.#report(edit, "lost", describeLoss(loss));
+    if (this.#listed.has(edit.id)) void this.#addWinner(edit, loss, this.#readHistory(edit));
   }
 
   /** A node may be reachable again. */
@@ -174,6 +202,7 @@ export class Edits {
   /** The former user's edits leave the page, and stay in the storage. */
   noteOtherUser(): void {
     this.#outbox.postponeAll();
+    this.decisions.clear();
     for (const edit of this.#listed.values()) {
       if (!this.#attributions.has(edit)) this.#listed.delete(edit.id);
     }
@@ -185,6 +214,8 @@ export class Edits {
   adoptStored(): void {
     if (this.#running === undefined || this.#running.signal.aborted) return;
     const { identity } = this.#session;
+    this.#editedElsewhere.clear();
+    this.decisions.adoptStored();
     for (const edit of this.#listed.values()) {
       // A page in the back/forward cache misses the events of the storage.
       if (edit.state !== "pending" && this.#storage.wasRemoved(edit)) this.#forget(edit);
@@ -204,6 +235,15 @@ export class Edits {
     });
   }
 
+  /** The user's clicks on one artifact have one order, in whichever tabs they were made. */
+  #catchUpWithOtherTabs(artifact: string): void {
+    if (this.#editedElsewhere.has(artifact)) this.adoptStored();
+  }
+
+  #hasPending(artifact: string): boolean {
+    return [...this.#listed.values()].some(({ state, post }) => state === "pending" && post.artifact_id === artifact);
+  }
+
   #match({ author }: EditRecord): Match {
     return author === undefined ? "other" : this.#session.match(author);
   }
@@ -217,7 +257,7 @@ export class Edits {
       return;
     }
     if (match === "unprovable") {
-      this.#report(edit, "failed", "its token had other claims, and may have belonged to another tenant");
+      this.#report(edit, "failed", { reason: "its token had other claims, and may have belonged to another tenant" });
       return;
     }
     // An attempt of this page may just have been postponed. The list reports a failure.
@@ -227,10 +267,17 @@ export class Edits {
   }
 
   #noteOtherTab(event: StorageEvent): void {
-    if (!EditStorage.isKey(event.key)) return;
-    const dismissed = this.#listed.get(EditStorage.dismissedId(event) ?? "");
-    if (dismissed?.state === "pending") this.#dismissed.add(dismissed);
-    else if (dismissed !== undefined) this.#forget(dismissed);
+    if (!this.#storage.isKey(event.key)) return;
+    const theirs = EditStorage.editOf(event);
+    const own = this.#listed.get(theirs?.id ?? "");
+    if (theirs !== undefined && own === undefined) {
+      const artifact = theirs.post.artifact_id;
+      this.#editedElsewhere.add(artifact);
+      if (this.#hasPending(artifact)) this.adoptStored();
+    }
+    const isDismissed = event.newValue === null && theirs?.state !== "pending";
+    if (isDismissed && own?.state === "pending") this.#dismissed.add(own);
+    else if (isDismissed && own !== undefined) this.#forget(own);
     // Each write of the other tab postpones this, so its usual edits are done by then.
     clearTimeout(this.#adoption);
     this.#adoption = setTimeout(() => this.adoptStored(), OTHER_TAB_MS);
@@ -246,7 +293,7 @@ export class Edits {
       if (edit.state === "pending" && edit.author !== undefined) this.#keep(edit);
       this.#requireAuthor(edit);
     }
-    Object.assign(edit, { state: "pending", reason: undefined, endedAt: undefined });
+    Object.assign(edit, { state: "pending", reason: undefined, winner: undefined, endedAt: undefined });
     this.#listed.set(edit.id, edit);
     this.#keep(edit);
     this.#posts.add(edit);
@@ -264,7 +311,7 @@ export class Edits {
       if (error instanceof PostponedError) this.#unlist(edit);
       // The node keeps such a write. Only the caller waits for its copies.
       else if (isProblem(error, "under-replicated")) this.#forget(edit);
-      else this.#report(edit, "failed", reasonOf(error));
+      else this.#report(edit, "failed", { reason: reasonOf(error) });
       throw error;
     }
   }
@@ -284,31 +331,72 @@ export class Edits {
       if (!this.#held.has(next)) this.#keep(next);
     }
     const hasLostStatus = accepted.superseded && edit.post.status && !this.#posts.isStatusReplaced(edit);
-    if (accepted.undone) this.#report(edit, "lost", "it was undone");
-    else if (hasLostStatus) this.#explanations.set(edit, this.#reportLostStatus(edit, accepted));
+    if (edit.post.status && !accepted.superseded) {
+      const version = accepted.committed_version;
+      this.decisions.remember(edit, accepted.updated_at, this.#posts.hasSeenAfter(edit, version) ? undefined : version);
+    }
+    if (accepted.undone) this.#report(edit, "lost", { reason: "it was undone" });
+    else if (hasLostStatus) this.#explanations.set(edit, this.#reportLostStatus(edit));
     else this.#forget(edit);
     this.#posts.noteAccepted(edit, accepted, isRepeat);
   }
 
-  /** A receipt does not say whether a later status or a deletion has won. */
-  async #reportLostStatus(edit: EditRecord, accepted: Accepted): Promise<void> {
-    const state = await atMost(EXPLANATION_MS, this.#readVersion(edit.post.artifact_id)).catch(() => undefined);
+  /** A receipt does not say what has won. That may be the same status, or the user's own click in another tab. */
+  async #reportLostStatus(edit: EditRecord): Promise<void> {
+    const reading = this.#readHistory(edit);
+    const history = await atMost(EXPLANATION_MS, reading);
     this.#explanations.delete(edit);
     // The user has changed. The edit is still stored, and the receipt of its repeat leads here again.
     if (this.#listed.get(edit.id) !== edit) return;
-    const isKnown = state !== undefined && versionOf(state) !== undefined && !isOlderState(state, accepted);
-    if (isKnown) this.noteLoss(edit, state.committed_version === null ? "deleted" : ["status"]);
-    else this.#report(edit, "lost", "a later change or a deletion has replaced its status");
+    // Another tab may have had the first receipt.
+    this.decisions.forget(edit);
+    const others = this.#otherLosses.get(edit) ?? [];
+    const loss = others === "deleted" ? others : ["status", ...others];
+    if (history !== undefined) return this.#conclude(edit, loss, history);
+    const unexplained = { reason: "a later change or a deletion has replaced its status" };
+    this.#report(edit, "lost", loss === "deleted" ? describeLoss(loss) : unexplained);
+    void this.#addWinner(edit, loss, reading);
   }
 
-  #report(edit: EditRecord, state: "lost" | "failed", reason: string): void {
-    if (edit.state !== "pending") return;
+  /** A history with what has won over an edit; `undefined` if no node gives one. */
+  async #readHistory({ post }: EditRecord): Promise<HistoryPage | undefined> {
+    try {
+      for (const pauseMs of HISTORY_PAUSES_MS) {
+        if (pauseMs > 0) await sleep(pauseMs, this.#running?.signal);
+        const { value } = await this.#feed.reader.history(post.artifact_id);
+        if (value !== null && isOvertaken(post, value)) return value;
+      }
+    } catch {
+      // The user is told of the loss anyway.
+    }
+    return undefined;
+  }
+
+  /** Completes a report that was made without the history, unless the user has dismissed it by then. */
+  async #addWinner(edit: EditRecord, loss: Loss, reading: Promise<HistoryPage | undefined>): Promise<void> {
+    const history = await reading;
+    const isListed = this.#listed.get(edit.id) === edit && edit.state === "lost" && !this.#storage.wasRemoved(edit);
+    if (history !== undefined && isListed) this.#conclude(edit, loss, history);
+  }
+
+  #conclude(edit: EditRecord, loss: Loss, history: HistoryPage): void {
+    const artifact = edit.post.artifact_id;
+    this.#catchUpWithOtherTabs(artifact);
+    const isOwn = (transition: string): boolean =>
+      this.decisions.has(artifact, transition) ||
+      [...this.#listed.values()].some(({ post }) => post.transition_id === transition);
+    const report = explainLoss(edit.post, loss, history, isOwn);
+    if (report === undefined) this.#forget(edit);
+    else this.#report(edit, "lost", report);
+  }
+
+  #report(edit: EditRecord, state: "lost" | "failed", { reason, winner }: Report): void {
     if (this.#dismissed.has(edit)) {
       this.#forget(edit);
       return;
     }
     const { nowMs } = this.#clock;
-    Object.assign(edit, { state, reason, endedAt: nowMs === undefined ? undefined : timeOf(nowMs) });
+    Object.assign(edit, { state, reason, winner, endedAt: nowMs === undefined ? undefined : timeOf(nowMs) });
     this.#listed.set(edit.id, edit);
     this.#keep(edit);
     if (this.#listed.size <= EDITS_MAX) return;
@@ -357,9 +445,4 @@ function askBeforeClosing(event: BeforeUnloadEvent): void {
   event.preventDefault();
   // Chrome and Edge before 119 ask only if this is set.
   event.returnValue = true;
-}
-
-function describeLoss(loss: Loss): string {
-  if (loss === "deleted") return "the artifact was deleted";
-  return `a later change has replaced its ${new Intl.ListFormat("en").format(loss)}`;
 }

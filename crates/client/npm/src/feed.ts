@@ -107,6 +107,11 @@ export class Feed implements FeedProgress {
     return this.#users.signal;
   }
 
+  /** Whether the changes of an artifact arrive. */
+  follows(artifact: string): boolean {
+    return this.isCaughtUp && artifact.startsWith(this.#prefix);
+  }
+
   /** Returns once a feed that was just started has connected or failed, or takes too long. */
   async opened(): Promise<void> {
     let opened: Promise<void> | undefined;

@@ -78,5 +78,7 @@ export function optimistic<Row extends { committed_version: string; status: stri
   const attributes = changed(confirmed?.attributes, fields.attributes);
   const row = { ...before, ...fields, attributes, optimistic: { confirmed } };
   if (attributes === undefined) Reflect.deleteProperty(row, "attributes");
+  // A status settles the conflict that its user saw.
+  if (fields.status !== undefined) Reflect.deleteProperty(row, "lost");
   return (JSON.stringify(row) === JSON.stringify(shown) ? shown : row) as Optimistic<Row>;
 }

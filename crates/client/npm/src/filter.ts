@@ -22,6 +22,8 @@ export interface Conditions {
   /** The status began before this time, which is in RFC 3339. */
   since_before?: string;
   since_after?: string;
+  /** With `true`, the artifact has a lost decision. With `false`, it has none. */
+  conflicted?: boolean;
 }
 
 /** Which artifacts a list has. */
@@ -70,7 +72,7 @@ export function warnOnce(text: string): void {
 
 /** `others` are the options that this kind of query takes beside the filters. */
 export function warnAboutUnknownNames(filter: ListFilter, others: readonly string[]): void {
-  const known = ["prefix", ...NAMES, ...TIMES, ...others];
+  const known = ["prefix", ...NAMES, ...TIMES, "conflicted", ...others];
   for (const name of Object.keys(filter).filter((name) => !known.includes(name))) {
     warnOnce(`a live list ignores the filter "${name}". It knows ${known.join(", ")}`);
   }
@@ -85,13 +87,15 @@ export function conditionsOf(filter: Conditions | null | undefined): Query {
     name,
     JSON.parse(JSON.stringify(filter?.[name])),
   ]);
-  return Object.fromEntries([...lists, ...times]);
+  const flags = typeof filter?.conflicted === "boolean" ? [["conflicted", filter.conflicted]] : [];
+  return Object.fromEntries([...lists, ...times, ...flags]);
 }
 
-type Query = { [Name in (typeof NAMES)[number]]?: string[] } & Pick<Conditions, (typeof TIMES)[number]>;
+type Query = { [Name in (typeof NAMES)[number]]?: string[] } & Pick<Conditions, (typeof TIMES)[number] | "conflicted">;
 
 export function hasConditions(filter: Conditions | null | undefined): boolean {
-  return NAMES.some((name) => Array.isArray(filter?.[name])) || TIMES.some((name) => filter?.[name] !== undefined);
+  const hasList = NAMES.some((name) => Array.isArray(filter?.[name]));
+  return hasList || TIMES.some((name) => filter?.[name] !== undefined) || filter?.conflicted !== undefined;
 }
 
 interface Row {
@@ -99,6 +103,7 @@ interface Row {
   group?: string | undefined;
   since: string;
   attributes?: Attributes;
+  lost?: readonly unknown[];
 }
 
 /** `groups` has the group of each spelling in the conditions, as the node has told. */
@@ -111,7 +116,7 @@ export function matches(conditions: Conditions, groups: ReadonlyMap<string, stri
     filter.includes("=") && texts(nameIn(filter)).includes(filter.slice(filter.indexOf("=") + 1));
   const hasAlternative = (filter: string, _: number, all: readonly string[]): boolean =>
     all.some((other) => nameIn(other) === nameIn(filter) && hasValue(other));
-  const { status, except_status = [], group, except_group = [], since_before, since_after } = conditions;
+  const { status, except_status = [], group, except_group = [], since_before, since_after, conflicted } = conditions;
   const { attribute = [], any_attribute = [], except_attribute = [], without_attribute = [] } = conditions;
   return (
     (status?.some(isStatus) ?? true) &&
@@ -123,7 +128,8 @@ export function matches(conditions: Conditions, groups: ReadonlyMap<string, stri
     !except_attribute.some(hasValue) &&
     without_attribute.every((name) => texts(name).length === 0) &&
     (since_before === undefined || sortableTime(row.since) < sortableTime(since_before)) &&
-    (since_after === undefined || sortableTime(row.since) > sortableTime(since_after))
+    (since_after === undefined || sortableTime(row.since) > sortableTime(since_after)) &&
+    (conflicted === undefined || conflicted === Boolean(row.lost?.length))
   );
 }
 

@@ -15,6 +15,7 @@ export {
   type Evidence,
   type HistoryEntry,
   type HistoryPage,
+  type LostDecision,
   mayPost,
   type NearestGreen,
   type NewTransition,

@@ -52,7 +52,7 @@ export class Newest {
     }
     // Otherwise an older state is the truth: the store was restored from a backup, or has lost a disk.
     const mayLag = coverage.completeAsOf <= this.#learnedAt;
-    if (known !== undefined && mayLag && !this.#supersedes(state, known)) return false;
+    if (known !== undefined && mayLag && !this.#supersedes(state, known, coverage)) return false;
     this.#set(state, coverage.isFollowed ? "response" : "unfollowed");
     return true;
   }
@@ -67,11 +67,12 @@ export class Newest {
     this.#source = "unfollowed";
   }
 
-  #supersedes(state: Versioned, known: Versioned): boolean {
+  #supersedes(state: Versioned, known: Versioned, { isFollowed }: Coverage): boolean {
     // The artifact has not reached that node.
     if (versionOf(state) === undefined) return false;
     // Where versions have no order, the event counts: if the response has more, another event will tell it.
-    return this.#source === "event" ? isOlderState(known, state) : !isOlderState(state, known);
+    // Without a feed no event comes, and a lost decision may change nothing but the digest.
+    return this.#source === "event" && isFollowed ? isOlderState(known, state) : !isOlderState(state, known);
   }
 
   #set({ committed_version, retired_version }: Versioned, source: Source): void {

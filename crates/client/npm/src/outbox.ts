@@ -6,7 +6,8 @@
 import type { Call } from "./call.js";
 import type { Accepted, NewTransition, Plimsoll } from "./client.js";
 import type { NodeClock } from "./clock.js";
-import { conditionOf, dateEdit, type EditRecord, elapsedMs, isExpired, reasonOf } from "./edit.js";
+import { dateBeforeDeletions } from "./deletions.js";
+import { byPerson, conditionOf, dateEdit, type EditRecord, elapsedMs, isExpired, reasonOf } from "./edit.js";
 import { isPassingProblem, ProxyRefusalError, retryAfterMsOf } from "./failure.js";
 import { ARRIVAL_MS } from "./nodes.js";
 import { isPage } from "./page.js";
@@ -20,14 +21,17 @@ const REQUESTS_AT_ONCE = 2;
 /** A request outlives its page only while all such requests together have less than 64 KiB. */
 const BODY_BYTES_MAX = 30_000;
 
-/** The room for the time, which is added to a post. */
-const ADDED_BYTES = 100;
+/** The room for the time and for `by_person`, which are added to a post. */
+const ADDED_BYTES = 120;
 
 /** The pause before an edit is sent again, in milliseconds. It doubles up to the longest. */
 const PAUSE_MS = { first: 200, longest: 10_000 };
 
 /** If a node cannot take an edit's time, one that is younger than this many milliseconds is sent without it. */
 const RECENT_MS = 5_000;
+
+/** An edit that is first sent within this many milliseconds of its click has not waited, and is not worth a check for a deletion. */
+const PROMPT_MS = 2_000;
 
 export interface Receipt {
   accepted: Accepted;
@@ -47,6 +51,7 @@ interface Entry {
   /** Whether a proxy has refused it alone, for its size or its content. It must not hold up the others then. */
   isBlocked: boolean;
   isSending: boolean;
+  hasFailed: boolean;
   retryAt: number;
   readonly pauses: BackOff;
 }
@@ -88,15 +93,18 @@ export class Outbox {
   send(edit: EditRecord): Promise<Accepted> {
     const bytes = new TextEncoder().encode(JSON.stringify(edit.post)).length + ADDED_BYTES;
     return new Promise((resolve, reject) => {
-      const progress = { isTimeRefused: false, isBlocked: false, isSending: false, retryAt: 0 };
+      const progress = { isTimeRefused: false, isBlocked: false, isSending: false, hasFailed: false, retryAt: 0 };
       this.#entries.add({ edit, bytes, resolve, reject, ...progress, pauses: new BackOff(PAUSE_MS) });
       this.#queueSending();
     });
   }
 
-  /** Ends all pauses, because a node can be reached again. */
+  /** Ends all pauses, because a node can be reached again. The reasons for them are outdated then. */
   hurry(): void {
-    for (const entry of this.#entries) Object.assign(entry, { retryAt: 0, isBlocked: false });
+    for (const entry of this.#entries) {
+      Object.assign(entry, { retryAt: 0, isBlocked: false });
+      this.#setReason(entry, undefined);
+    }
     this.#batchBytes = BODY_BYTES_MAX;
     this.#queueSending();
   }
@@ -110,7 +118,7 @@ export class Outbox {
   flush(): void {
     const waiting = [...this.#entries].filter(({ edit, isSending }) => !isSending && edit.time !== undefined);
     const batch = takeBatch(waiting, BODY_BYTES_MAX);
-    if (batch.length > 0) void this.#attempt(batch);
+    if (batch.length > 0) void this.#attempt(batch, "closing");
   }
 
   /** The user has changed. No request that has begun may go on with the next user's token. */
@@ -171,13 +179,16 @@ export class Outbox {
     return next;
   }
 
-  async #attempt(entries: Entry[]): Promise<void> {
+  /** A page that is closing has no time for another request before the post. */
+  async #attempt(entries: Entry[], page: "open" | "closing" = "open"): Promise<void> {
     const { signal } = this.#attempts;
     this.#requests += 1;
     for (const entry of entries) entry.isSending = true;
     const clockError = await this.#dateEdits(signal);
     const ready = entries.filter((entry) => this.#isReady(entry, clockError));
     try {
+      const edits = page === "open" ? ready.filter(hasWaited).map(({ edit }) => edit) : [];
+      for (const edit of await dateBeforeDeletions(edits, this.#plimsoll, signal)) this.#listener.onChange(edit);
       const results = await this.#request(ready, signal);
       for (const [entry, result] of results) this.#conclude(entry, result);
       this.#batchBytes = Math.min(2 * this.#batchBytes, BODY_BYTES_MAX);
@@ -282,15 +293,25 @@ export class Outbox {
     }
     const askedMs = error instanceof ProblemError ? retryAfterMsOf(error.headers) : 0;
     entry.retryAt = performance.now() + askedMs + jittered(entry.pauses.next());
-    if (entry.edit.reason === reason) return;
-    entry.edit.reason = reason;
-    this.#listener.onChange(entry.edit);
+    entry.hasFailed = true;
+    this.#setReason(entry, reason);
+  }
+
+  #setReason({ edit }: Entry, reason: string | undefined): void {
+    if (edit.reason === reason) return;
+    edit.reason = reason;
+    this.#listener.onChange(edit);
   }
 
   #refuse(entry: Entry, error: unknown): void {
     this.#entries.delete(entry);
     entry.reject(error);
   }
+}
+
+function hasWaited({ edit, hasFailed }: Entry): boolean {
+  const isFromOtherPage = edit.steadyMs === undefined;
+  return hasFailed || isFromOtherPage || elapsedMs(edit) >= PROMPT_MS;
 }
 
 /** A line of a batch cannot have a condition. */
@@ -313,7 +334,7 @@ function takeBatch(entries: Entry[], bytesMax: number): Entry[] {
 function bodyOf({ edit, isTimeRefused }: Entry): NewTransition {
   const { post, time } = edit;
   const sendsTime = !isTimeRefused || elapsedMs(edit) >= RECENT_MS;
-  return { ...post, ...(time && sendsTime && !post.occurred_at && { occurred_at: time }) };
+  return { ...byPerson(edit), ...(time && sendsTime && !post.occurred_at && { occurred_at: time }) };
 }
 
 /** `line` is a line of the response to a batch, or a single response in that form. */

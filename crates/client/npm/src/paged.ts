@@ -38,6 +38,11 @@ export class PageSubject implements Subject<ListPage> {
     this.#list = new ListSubject({ ...selection, limit: selection.limit + SPARE_ROWS }, posts);
   }
 
+  /** Takes the rows of the same list with another limit, until a node has answered. */
+  borrow(page: ListPage): ListPage {
+    return this.#pageOf(sourceOf(page), undefined);
+  }
+
   isCurrent(data: ListPage): boolean {
     const { rows, isPart } = sourceOf(data);
     const isShort = isPart && rows.length <= this.#limit;

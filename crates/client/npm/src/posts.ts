@@ -9,6 +9,7 @@ import type { Accepted } from "./client.js";
 import { latest, TIME_LENGTH } from "./clock.js";
 import type { EditRecord } from "./edit.js";
 import { combined, differences, fieldsOf, type PendingFields, type Values, without } from "./fields.js";
+import type { Loss } from "./losses.js";
 import type { ListRow } from "./rows.js";
 import type { Change } from "./subjects.js";
 import { isOlder, versionOf } from "./versions.js";
@@ -49,10 +50,9 @@ interface Seen {
   since: string | undefined;
   /** The condition of the new edit, moved past the page's own conditional edits. */
   ifMatch: string | undefined;
+  /** Whether it had a status from a node. */
+  exists: boolean;
 }
-
-/** What the version that includes an edit has instead: a deletion, or other values in some fields. */
-export type Loss = "deleted" | readonly string[];
 
 interface Owner {
   /** The newest state of an artifact that any query has from a node. */
@@ -110,6 +110,8 @@ export class Posts {
       time: latest(version?.slice(0, TIME_LENGTH), ...times),
       since: status && shown?.status === status ? shown.since : undefined,
       ifMatch: condition,
+      // A query that is not mounted keeps its row after a deletion.
+      exists: row !== undefined && !isOlder(row.committed_version, version ?? ""),
     };
   }
 
@@ -125,6 +127,13 @@ export class Posts {
     return this.#of(edit.post.artifact_id).some(isOvertaken) || this.editsAfter(edit).some(({ post }) => post.status);
   }
 
+  /** Whether the feed has reported a version since the click that may be later than the one in an edit's receipt. */
+  hasSeenAfter(edit: EditRecord, version: string): boolean {
+    const seen = this.#of(edit.post.artifact_id).find((post) => post.edit === edit)?.seen;
+    return [...(seen?.keys() ?? [])].some((other) => other !== version && !isOlder(other, version));
+  }
+
+  /** An edit of another tab may be earlier than those that the page shows already. */
   add(edit: EditRecord): void {
     const artifact = edit.post.artifact_id;
     const post: Post = {
@@ -135,7 +144,10 @@ export class Posts {
       isInFeed: false,
       isAsking: false,
     };
-    this.#byArtifact.set(artifact, [...this.#of(artifact).filter((other) => other.edit.id !== edit.id), post]);
+    const posts = this.#of(artifact).filter((other) => other.edit.id !== edit.id);
+    const next = posts.findIndex(({ edit: { time = "" } }) => edit.time !== undefined && time > edit.time);
+    posts.splice(next < 0 ? posts.length : next, 0, post);
+    this.#byArtifact.set(artifact, posts);
     this.#show(artifact);
   }
 

@@ -6,7 +6,7 @@ import type { DataTag } from "@tanstack/query-core";
 import type { Accepted, Cursor, Plimsoll, Projection } from "./client.js";
 import { NodeClock } from "./clock.js";
 import { Demand } from "./demand.js";
-import { conditionOf, type Edit, type LivePost, newEdit } from "./edit.js";
+import { byPerson, conditionOf, type Edit, type LivePost, newEdit } from "./edit.js";
 import { Edits } from "./edits.js";
 import { Feed } from "./feed.js";
 import type { Optimistic } from "./fields.js";
@@ -14,6 +14,7 @@ import { conditionsOf, type ListFilter, type ListOptions, type PageOptions, warn
 import { type Freshness, unreported } from "./freshness.js";
 import { clientName, type Key, type KeyFilter, type Kind, newKey } from "./keys.js";
 import { Listeners } from "./listeners.js";
+import type { Winner } from "./losses.js";
 import { type MutationCache, Mutations } from "./mutations.js";
 import { Notice } from "./notice.js";
 import type { ListOrder } from "./order.js";
@@ -23,14 +24,25 @@ import { Polling } from "./polling.js";
 import { Posts } from "./posts.js";
 import { type Counts, Reader } from "./reader.js";
 import type { ListRow } from "./rows.js";
-import { EditStorage } from "./storage.js";
 import type { Change } from "./subjects.js";
 import type { CachedQuery } from "./tracked.js";
 import { type Cache, newSubject, Tracker } from "./tracker.js";
 import { Session } from "./user.js";
 
 export { PostponedError } from "./outbox.js";
-export type { Counts, Edit, ListFilter, ListOptions, ListOrder, ListPage, ListRow, LivePost, Optimistic, PageOptions };
+export type {
+  Counts,
+  Edit,
+  ListFilter,
+  ListOptions,
+  ListOrder,
+  ListPage,
+  ListRow,
+  LivePost,
+  Optimistic,
+  PageOptions,
+  Winner,
+};
 
 /** What is needed of a `QueryClient`. */
 export interface Queries {
@@ -133,7 +145,7 @@ export class LiveQueries {
     });
     const feedListener = {
       onChange: (change: Change) => this.#noteChange(change),
-      onGap: () => this.#tracker.noteGap(),
+      onGap: () => this.#noteGap(),
       onOtherRights: () => this.#tracker.forgetAll(),
       onFreshness: () => this.#noteFreshness(),
     };
@@ -147,8 +159,9 @@ export class LiveQueries {
       session: this.#session,
       clock,
       posts: this.#posts,
-      storage: new EditStorage([plimsoll.options.endpoints].flat(), storage),
-      readVersion: async (artifact) => (await this.#feed.reader.version(artifact)).value,
+      feed: this.#feed,
+      endpoints: [plimsoll.options.endpoints].flat(),
+      isStored: storage,
       onChange: () => this.#queueUpdate(),
       onAnswer: () => this.#polling.hurry(),
     });
@@ -192,7 +205,7 @@ export class LiveQueries {
     const hasOneUser = this.#isShown() || (isPage() && !this.#isStopped);
     if (hasOneUser && typeof transition.artifact_id === "string") return this.#mutations.submit(transition);
     const edit = newEdit(transition);
-    return this.#plimsoll.post("/projections/transitions", { body: edit.post, header: conditionOf(edit) });
+    return this.#plimsoll.post("/projections/transitions", { body: byPerson(edit), header: conditionOf(edit) });
   };
 
   /** The user's edits that are pending, or have lost or failed, oldest first. It is the same array until it changes. */
@@ -287,6 +300,12 @@ export class LiveQueries {
   #noteChange(change: Change): void {
     this.#posts.noteChange(change);
     this.#tracker.noteChange(change);
+    this.#edits.decisions.noteChange(change);
+  }
+
+  #noteGap(): void {
+    this.#tracker.noteGap();
+    this.#edits.decisions.noteGap();
   }
 
   /** Not in the constructor: React's strict mode constructs a second instance, and never uses or stops it. */
@@ -395,6 +414,7 @@ export class LiveQueries {
     if (state !== this.#feedState) this.#tracker.reconcileAll();
     if (state !== this.#feedState && isCaughtUp) this.#edits.resume();
     this.#feedState = state;
+    this.#edits.decisions.poll();
     this.#publish();
   }
 

@@ -1,6 +1,13 @@
 // The reads of live queries. They keep up with a change feed, whichever member answers them.
 
-import { type Plimsoll, type Projection, type ProjectionSummary, pagesOf } from "./client.js";
+import {
+  type HistoryPage,
+  type LostDecision,
+  type Plimsoll,
+  type Projection,
+  type ProjectionSummary,
+  pagesOf,
+} from "./client.js";
 import { conditionsOf, type ListSelection, warnOnce } from "./filter.js";
 import { freshnessOf } from "./freshness.js";
 import type { components } from "./generated/api.js";
@@ -86,6 +93,24 @@ export class Reader {
   /** An artifact as lists have it; `undefined` if it is not projected. */
   summary(artifact: string): Promise<Read<ProjectionSummary | undefined>> {
     return this.#read((plimsoll, signal) => fetchSummary(plimsoll, artifact, signal));
+  }
+
+  /** The latest transitions of an artifact, even of a deleted one; `null` if the node has none. */
+  history(artifact_id: string): Promise<Read<HistoryPage | null>> {
+    return this.#read(async (plimsoll, signal) => {
+      const call = { query: { artifact_id, retired: true }, signal };
+      const { data, headers } = await plimsoll.request("get", "/projection/transitions", call).catch(unprojected);
+      return { value: data ?? null, headers };
+    });
+  }
+
+  /** The lost decisions of an artifact that are not settled, even of a deleted one. */
+  lostDecisions(artifact_id: string): Promise<Read<LostDecision[]>> {
+    return this.#read(async (plimsoll, signal) => {
+      const call = { query: { artifact_id }, signal };
+      const { data, headers } = await plimsoll.request("get", "/projection/conflicts", call).catch(unprojected);
+      return { value: data?.lost ?? [], headers };
+    });
   }
 
   counts(filter: ListSelection, signal?: AbortSignal): Promise<Read<Counts>> {
@@ -236,6 +261,11 @@ async function fetchProjection(plimsoll: Plimsoll, artifact_id: string, signal: 
     const { retired_version } = error.problem;
     return { value: { projection: null, committed_version: null, retired_version }, headers: error.headers };
   }
+}
+
+function unprojected(error: unknown): { data: undefined; headers: Headers } {
+  if (!isProblem(error, "not-projected")) throw error;
+  return { data: undefined, headers: error.headers };
 }
 
 /** An id comes first among those that begin with it. */

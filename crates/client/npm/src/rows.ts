@@ -13,6 +13,7 @@ const ROW_FIELDS = [
   "title",
   "url",
   "attributes",
+  "lost",
 ] as const;
 
 /** An artifact in a live list. It may lack `group` while it shows a pending status, because only the node knows the groups. */

@@ -5,9 +5,10 @@
 import type { EditRecord } from "./edit.js";
 import { isPage } from "./page.js";
 
-const KEY_PREFIX = "plimsoll-edit-1:";
+/** Accepted statuses have keys of their own, so that they take no room from edits that wait or have to be reported. */
+const KEY_PREFIXES = { edits: "plimsoll-edit-1:", decisions: "plimsoll-decision-1:" };
 
-/** The most edits that are stored for one origin, of all users. */
+/** The most records of one kind that are stored for one origin, of all users. */
 export const EDITS_MAX = 1_000;
 
 interface Stored {
@@ -19,12 +20,14 @@ interface Stored {
 export class EditStorage {
   readonly #endpoints: readonly string[];
   readonly #isEnabled: boolean;
-  /** Whether each stored edit is pending, by its key, as far as this page knows. */
+  readonly #prefix: string;
+  /** Whether each stored edit is pending, by its key, as far as this page knows. The oldest comes first. */
   #keys = new Map<string, boolean>();
   /** The pending edits that could not be stored. They last as long as the page. */
   readonly #unstored = new Map<string, EditRecord>();
 
-  constructor(endpoints: readonly string[], isEnabled: boolean) {
+  constructor(kind: keyof typeof KEY_PREFIXES, endpoints: readonly string[], isEnabled: boolean) {
+    this.#prefix = KEY_PREFIXES[kind];
     this.#endpoints = endpoints;
     this.#isEnabled = isEnabled;
   }
@@ -34,19 +37,18 @@ export class EditStorage {
     return this.#unstored.size > 0;
   }
 
-  static isKey(key: string | null): boolean {
-    return key?.startsWith(KEY_PREFIX) ?? false;
+  isKey(key: string | null): boolean {
+    return key?.startsWith(this.#prefix) ?? false;
   }
 
-  /** The id of the edit that another tab has dismissed, if an event of the storage is about that. */
-  static dismissedId({ key, oldValue, newValue }: StorageEvent): string | undefined {
-    const edit = EditStorage.isKey(key) && newValue === null ? parsed(oldValue)?.edit : undefined;
-    return edit?.state === "pending" ? undefined : edit?.id;
+  /** The edit that another tab has stored or removed. */
+  static editOf({ oldValue, newValue }: StorageEvent): EditRecord | undefined {
+    return parsed(newValue ?? oldValue)?.edit;
   }
 
   /** Whether another tab has removed an edit since the last `load`. */
   wasRemoved({ id }: EditRecord): boolean {
-    return this.#keys.has(KEY_PREFIX + id) && this.#storage?.getItem(KEY_PREFIX + id) === null;
+    return this.#keys.has(this.#prefix + id) && this.#storage?.getItem(this.#prefix + id) === null;
   }
 
   save(edit: EditRecord): void {
@@ -57,33 +59,35 @@ export class EditStorage {
 
   remove({ id }: EditRecord): void {
     this.#unstored.delete(id);
-    this.#removeKey(KEY_PREFIX + id);
+    this.#removeKey(this.#prefix + id);
   }
 
   find(id: string): EditRecord | undefined {
-    return parsed(this.#storage?.getItem(KEY_PREFIX + id))?.edit;
+    return parsed(this.#storage?.getItem(this.#prefix + id))?.edit;
   }
 
   /** The edits for this store, of all users, in the order of their clicks. Those that have expired are removed, unless the caller reports that. */
-  load(isExpired: (edit: EditRecord) => boolean, reportsExpiry: (edit: EditRecord) => boolean): EditRecord[] {
+  load(isExpired: (edit: EditRecord) => boolean, reportsExpiry?: (edit: EditRecord) => boolean): EditRecord[] {
     const storage = this.#storage;
     const edits = [...this.#unstored.values()];
-    this.#keys = new Map();
+    const kept: [string, EditRecord][] = [];
     const keys = Array.from({ length: storage?.length ?? 0 }, (_, index) => storage?.key(index) ?? "");
-    for (const key of keys.filter(EditStorage.isKey)) {
+    for (const key of keys.filter((key) => this.isKey(key))) {
       const stored = parsed(storage?.getItem(key));
       const isForThisStore = stored?.endpoints.some((url) => this.#endpoints.includes(url));
-      if (stored === undefined || (isExpired(stored.edit) && !(isForThisStore && reportsExpiry(stored.edit)))) {
+      if (stored === undefined || (isExpired(stored.edit) && !(isForThisStore && reportsExpiry?.(stored.edit)))) {
         this.#removeKey(key);
         continue;
       }
-      this.#keys.set(key, stored.edit.state === "pending");
+      kept.push([key, stored.edit]);
       // Release 0.1 has stored the values of edits that had ended.
       if (hasSpareValues(stored.edit))
         storage?.setItem(key, JSON.stringify({ ...stored, edit: storable(stored.edit) }));
       if (isForThisStore) edits.push(stored.edit);
     }
-    return edits.sort((one, other) => one.wallMs - other.wallMs || compareTimes(one, other));
+    kept.sort(([, one], [, other]) => compareClicks(one, other));
+    this.#keys = new Map(kept.map(([key, { state }]) => [key, state === "pending"]));
+    return edits.sort(compareClicks);
   }
 
   /** Browsers throw if the user has blocked storage. */
@@ -97,7 +101,7 @@ export class EditStorage {
 
   #write(edit: EditRecord): boolean {
     const storage = this.#storage;
-    const key = KEY_PREFIX + edit.id;
+    const key = this.#prefix + edit.id;
     if (storage === undefined || edit.author === undefined) return false;
     if (!this.#keys.has(key) && !this.#makeRoom()) return false;
     try {
@@ -112,7 +116,7 @@ export class EditStorage {
     return true;
   }
 
-  /** A report of an edit that has lost or failed makes way. A pending edit never does. */
+  /** The oldest edit that has ended makes way. A pending edit never does. */
   #makeRoom(): boolean {
     if (this.#keys.size < EDITS_MAX) return true;
     for (const [key, isPending] of this.#keys) {
@@ -129,10 +133,13 @@ export class EditStorage {
   }
 }
 
-/** An edit that has ended is never sent from the storage. Its values are left out, because an erasure cannot reach a browser. */
+/**
+ * An edit that has ended is never sent from the storage. Its values are left out, because an erasure cannot reach a browser.
+ * No erasure removes a status or an author.
+ */
 function storable(edit: EditRecord): EditRecord {
-  const { artifact_id, transition_id } = edit.post;
-  const post = edit.state === "pending" ? edit.post : { artifact_id, transition_id, produced_refs: [] };
+  const { artifact_id, transition_id, status } = edit.post;
+  const post = edit.state === "pending" ? edit.post : { artifact_id, transition_id, ...(status && { status }) };
   return { ...edit, post, steadyMs: undefined };
 }
 
@@ -155,8 +162,8 @@ function parsed(text: string | null | undefined): Stored | undefined {
   }
 }
 
-/** Orders the clicks of one millisecond on one artifact: each has a later `notBefore` than the one before it. */
-function compareTimes(one: EditRecord, other: EditRecord): number {
+/** Of the clicks of one millisecond on one artifact, each has a later `notBefore` than the one before it. */
+function compareClicks(one: EditRecord, other: EditRecord): number {
   const [first, second] = [one.notBefore ?? "", other.notBefore ?? ""];
-  return Number(first > second) - Number(first < second);
+  return one.wallMs - other.wallMs || Number(first > second) - Number(first < second);
 }

@@ -69,14 +69,14 @@ export class TrackedQuery {
   }
 
   get isCurrent(): boolean {
-    const data = this.#confirmed;
+    const data = this.confirmed;
     return data !== undefined && this.subject.isCurrent(data);
   }
 
   /** Whether the query is kept current. An unmounted one is while it has a post, or it would fall back to older data. */
   get isWatched(): boolean {
     const { query } = this;
-    const hasPosts = this.#shown !== this.#confirmed;
+    const hasPosts = this.#shown !== this.confirmed;
     return query.isActive() || (query.getObserversCount() === 0 && hasPosts);
   }
 
@@ -87,7 +87,7 @@ export class TrackedQuery {
 
   /** The node's state of an artifact, if this is a list or a projection that has it. */
   confirmedRow(artifact: string): ListRow | undefined {
-    return findRow(this.#confirmed, artifact);
+    return findRow(this.confirmed, artifact);
   }
 
   /** Whether a pending post adds, changes or hides the row of an artifact. */
@@ -103,7 +103,7 @@ export class TrackedQuery {
   }
 
   /** The data of the query, without the page's pending posts. */
-  get #confirmed(): unknown {
+  get confirmed(): unknown {
     const data = this.#shown;
     return data === undefined ? undefined : this.subject.withoutPosts(data);
   }
@@ -126,11 +126,11 @@ export class TrackedQuery {
   }
 
   noteFetchStarted(): void {
-    this.#fetch = { overdueAt: this.#deadline(), dataBefore: this.#confirmed, hasNews: false };
+    this.#fetch = { overdueAt: this.#deadline(), dataBefore: this.confirmed, hasNews: false };
   }
 
   noteFetchEnded(): void {
-    const data = this.#confirmed;
+    const data = this.confirmed;
     const { error } = this.query.state;
     // Data that changes faster than it can be fetched is never the newest, but it is only as old as the last fetch.
     if (error === null && data !== this.#fetch.dataBefore) {
@@ -146,7 +146,7 @@ export class TrackedQuery {
   reconcile(): boolean {
     const { query } = this;
     const feed = this.#feed;
-    this.#write(this.#isOutdated() ? this.subject.latest(this.#confirmed) : undefined);
+    this.#write(this.#isOutdated() ? this.subject.latest(this.confirmed) : undefined);
     const isOutdated = this.#isOutdated();
     if (isOutdated && query.state.fetchStatus === "idle") query.invalidate();
 
@@ -173,7 +173,7 @@ export class TrackedQuery {
   /** Without a feed that has caught up, only a poll can tell. */
   #isOutdated(): boolean {
     if (this.#feed.isCaughtUp) return !this.isCurrent;
-    const data = this.#confirmed;
+    const data = this.confirmed;
     return data !== undefined && this.subject.isSuperseded(data);
   }
 
@@ -195,7 +195,7 @@ export class TrackedQuery {
     const data = this.#shown;
     // The page may have reset the query because its user has changed.
     if (data === undefined) return;
-    const next = this.subject.withPosts(newer === undefined ? this.#confirmed : newer, this.#posts, data);
+    const next = this.subject.withPosts(newer === undefined ? this.confirmed : newer, this.#posts, data);
     if (next !== data) this.#set(next);
   }
 

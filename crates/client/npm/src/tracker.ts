@@ -5,7 +5,7 @@ import { CountSubject } from "./counts.js";
 import { conditionsOf } from "./filter.js";
 import { ARTIFACT_KINDS, isKeyOf, isListKind, type Key, type Kind, LIST_KINDS } from "./keys.js";
 import { ListSubject } from "./list.js";
-import { PageSubject } from "./paged.js";
+import { allRowsOf, type ListPage, PageSubject } from "./paged.js";
 import type { Posts } from "./posts.js";
 import { commonPrefix } from "./prefix.js";
 import type { Reader } from "./reader.js";
@@ -301,6 +301,7 @@ export class Tracker {
     this.#waiting.clear();
     for (const tracked of due) {
       logFailure(() => this.#lendRow(tracked));
+      logFailure(() => this.#lendPage(tracked));
       const isWaiting = logFailure(() => tracked.reconcile()) ?? true;
       if (isWaiting) this.#waiting.add(tracked);
     }
@@ -320,6 +321,22 @@ export class Tracker {
     if (row !== undefined) tracked.begin(subject.borrow(row));
     // The page itself has created the artifact.
     else if (others.some((other) => other.showsPost(artifact))) tracked.begin(null);
+  }
+
+  /** A page whose limit was raised shows the spare rows of the former one without a request, and so offline too. */
+  #lendPage(tracked: TrackedQuery): void {
+    const { subject, query } = tracked;
+    if (!(subject instanceof PageSubject) || query.state.data !== undefined) return;
+    const listOf = ({ queryKey }: CachedQuery): string => {
+      const [, , prefix, filter] = queryKey as Key;
+      return JSON.stringify([prefix, { ...filter, limit: undefined }]);
+    };
+    const [longest] = [...this.#groups["live-page"].values()]
+      .flatMap(({ queries }) => [...queries.values()])
+      .filter((other) => other.subject !== subject && listOf(other.query) === listOf(query))
+      .flatMap((other) => (other.confirmed as ListPage | undefined) ?? [])
+      .sort((one, other) => allRowsOf(other).length - allRowsOf(one).length);
+    if (longest !== undefined) tracked.begin(subject.borrow(longest));
   }
 }
 

@@ -42,9 +42,19 @@ for (const skewMs of [0, 365 * DAY_MS, -365 * DAY_MS]) {
     assert.deepEqual([statuses(list.data()), list.data()[0].attributes], [["a rejected"], { owner: "bob", rank: 1 }]);
     assert.deepEqual([listed(live), world.received.length], [["a lost"], 1]);
     live.dismiss(live.edits()[0].id);
-    assert.deepEqual([live.edits(), world.stored.size], [[], 0]);
+    assert.deepEqual([live.edits(), world.storedEdits.length], [[], 0]);
   });
 }
+
+test("an edit no longer says why it waited once the network is back", async (t) => {
+  const { world, live } = await openPage(t);
+  world.setOnline(false);
+  void live.post({ artifact_id: "a", status: "approved" });
+  await world.pass(1_000);
+  assert.match(live.edits()[0].reason, /offline/);
+  world.setOnline(true);
+  assert.deepEqual([listed(live), live.edits()[0].reason], [["a pending"], undefined]);
+});
 
 test("an offline click wins over an earlier decision that its page never saw", async (t) => {
   const { world, live, list } = await openPage(t);
@@ -181,7 +191,7 @@ test("a page without any query dates and stores an offline click too", async (t)
   world.setOnline(false);
   const posting = new MutationObserver(queries, { mutationFn: live.post }).mutate({ artifact_id: "a", status: "mine" });
   await world.pass(60_000);
-  assert.equal(world.stored.size, 1);
+  assert.equal(world.storedEdits.length, 1);
   world.post("a", "theirs");
   world.setOnline(true);
   assert.equal((await world.settle(posting)).value.superseded, true);
@@ -226,15 +236,16 @@ for (const change of [
     world.setOnline(true);
     await world.pass(2_000);
     assert.deepEqual([listed(live), [...reasons]], [["a lost"], ["the artifact was deleted"]]);
+    assert.deepEqual(live.edits()[0].winner, { deleted: true });
   });
 }
 
 test("a lost status is reported even if no node says what has replaced it", async (t) => {
   const { world, live } = await openPage(t);
   const respond = world.near.respond.bind(world.near);
-  const withoutCursors = (url, request) =>
-    url.pathname.endsWith("cursors") ? new Promise(() => {}) : respond(url, request);
-  t.mock.method(world.near, "respond", withoutCursors);
+  const withoutHistories = (url, request) =>
+    url.pathname === "/projection/transitions" ? new Promise(() => {}) : respond(url, request);
+  t.mock.method(world.near, "respond", withoutHistories);
   world.far.set("down");
   await world.settle(live.post({ artifact_id: "a", status: "superseded" }));
   assert.equal(live.edits()[0].reason, "a later change or a deletion has replaced its status");
@@ -257,7 +268,7 @@ test("a dismissal reaches a tab that shows the report, one that missed the event
   };
   world.dispatch("storage", dismiss(all.find((tab) => listed(tab)[0] === "a failed")));
   await world.pass(30_000);
-  assert.deepEqual([all.flatMap(listed), world.stored.size], [[], 0]);
+  assert.deepEqual([all.flatMap(listed), world.storedEdits.length], [[], 0]);
 
   for (const isHeard of [true, false]) {
     await world.settle(live.post({ artifact_id: "a", status: "refused" }));
@@ -316,7 +327,11 @@ test("edits survive their page, and so does the report of one that fails", async
   assert.doesNotMatch(JSON.stringify([...world.stored]), /secret/);
   await world.pass(DAY_MS);
   world.setOnline(true);
-  assert.deepEqual([statuses((await reopen(world)).list.data()), world.stored.size], [["a draft"], 3], "another token");
+  assert.deepEqual(
+    [statuses((await reopen(world)).list.data()), world.storedEdits.length],
+    [["a draft"], 3],
+    "another token",
+  );
   for (let count = 0; count < 2; count++) {
     const next = world.store({ token: "acme.secret" });
     const list = next.mount(next.live.listQuery());
@@ -337,7 +352,7 @@ test("an open tab takes over the edits of one that was closed", async (t) => {
   crash();
   world.near.set("up");
   await world.pass(5_000);
-  assert.deepEqual([statuses(other.list.data()), world.stored.size], [["a approved"], 0]);
+  assert.deepEqual([statuses(other.list.data()), world.storedEdits.length], [["a approved"], 0]);
 });
 
 test("a page that is closed sends the edits that wait for their turn", async (t) => {
@@ -418,10 +433,16 @@ test("the browser asks before it closes a page with an edit that is not stored",
       world.setOnline(false);
       for (const artifact_id of ids(count)) void live.post({ artifact_id, status: "new" });
       await world.pass(1_000);
-      assert.deepEqual([world.dispatch("beforeunload"), world.stored.size], [count !== 1_000, count > 1 ? 1_000 : 0]);
+      assert.deepEqual(
+        [world.dispatch("beforeunload"), world.storedEdits.length],
+        [count !== 1_000, count > 1 ? 1_000 : 0],
+      );
       world.setOnline(true);
       await world.pass(2_000);
-      assert.deepEqual([world.dispatch("beforeunload"), world.received.length, world.stored.size], [false, count, 0]);
+      assert.deepEqual(
+        [world.dispatch("beforeunload"), world.received.length, world.storedEdits.length],
+        [false, count, 0],
+      );
     });
   }
 });

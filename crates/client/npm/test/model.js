@@ -44,15 +44,16 @@ function delay(ms, signal) {
   });
 }
 
-function stateOf({ artifact_id, status, version, title, attributes }) {
+function stateOf({ artifact_id, status, version, title, attributes }, lost = []) {
   if (status === null) return { artifact_id, committed_version: null, retired_version: version };
   return {
     artifact_id,
-    committed_version: version,
+    committed_version: version.slice(0, -1) + lost.length,
     status,
     since: version.slice(0, 35),
     ...(title && { title }),
     ...(attributes && { attributes }),
+    ...(lost.length > 0 && { lost }),
   };
 }
 
@@ -62,6 +63,10 @@ export function satisfies({ attributes = {} }, conditions) {
   const held = Object.entries(attributes).flatMap(([name, value]) => texts(value).map((text) => `${name}=${text}`));
   return conditions.every((condition) => held.includes(condition));
 }
+
+/** The latest comes first. */
+const byPlace = (one, other) =>
+  Number(one.written.place < other.written.place) - Number(one.written.place > other.written.place);
 
 class ModelNode {
   /** `up`, `down`, `hung`, `failing_reads`, `hung_reads`, `buffered_feeds`, `full`, or the status with which a proxy refuses everything. */
@@ -82,6 +87,8 @@ class ModelNode {
   replayed = 0;
   feeds = new Set();
   #newest = new Map();
+  /** The facts of each artifact that have a status or delete it. */
+  #decisions = new Map();
 
   constructor(world, name, roundTripMs) {
     Object.assign(this, { world, name, roundTripMs, url: `http://${name}.test` });
@@ -102,13 +109,40 @@ class ModelNode {
     const known = this.#factOf(fact.tenant, fact.artifact_id);
     if (known === undefined || known.version < fact.version)
       this.#newest.set(`${fact.tenant} ${fact.artifact_id}`, fact);
+    if (fact.written?.status !== undefined)
+      this.#decisions.getOrInsert(`${fact.tenant} ${fact.artifact_id}`, []).push(fact);
     for (const feed of this.feeds) feed.tell(fact, this.log.length);
+  }
+
+  /** The lost decisions of an artifact that are not settled. With `wereLost`, those that are settled too. */
+  lost(tenant, artifact, { wereLost = false } = {}) {
+    if (this.world.withholdsReports) return [];
+    const all = this.#decisions.get(`${tenant} ${artifact}`) ?? [];
+    const isLost = (fact) => {
+      const later = all.filter(({ written }) => written.place > fact.written.place);
+      const knows = (other) => other.version > fact.version && !other.unknown.includes(fact);
+      const settlement = later.filter(knows).sort(byPlace).at(-1);
+      const [winner] = later.filter(({ written }) => !(written.place >= settlement?.written.place)).sort(byPlace);
+      return (wereLost || !settlement) && winner !== undefined && winner.written.status !== fact.written.status;
+    };
+    if (all.every(({ unknown }) => unknown.length === 0)) return [];
+    const decisionOf = ({ written: { transition_id, status, author } }) =>
+      status === null ? { deleted: true, author } : { transition_id, status, author };
+    return all.filter(isLost).sort(byPlace).map(decisionOf);
+  }
+
+  /** Ends the withholding of reports, which changes only the digests of versions. */
+  tellAgain() {
+    for (const fact of this.#newest.values()) {
+      if (fact.status !== null) for (const feed of this.feeds) feed.tell(fact, this.log.length);
+    }
   }
 
   /** Goes back to the first facts of its log, as after a restore. */
   restore(count) {
     this.breakFeeds();
     this.#newest.clear();
+    this.#decisions.clear();
     for (const fact of this.log.splice(0).slice(0, count)) this.apply(fact);
   }
 
@@ -174,29 +208,35 @@ class ModelNode {
     const before = this.#factOf(tenant, artifact_id);
     const isRepeat = this.world.transitions.has(transition_id) && before !== undefined;
     const condition = headers.get("if-match");
-    if (!isRepeat && condition !== null && condition !== `"${before?.version}"`)
+    if (!isRepeat && condition !== null && condition !== `"${this.#versionOf(tenant, artifact_id)}"`)
       return problem(412, "projection-moved");
     this.world.transitions.add(transition_id);
     this.world.received.push({ ...post, tenant, user });
     const undone = status === "undone";
     const superseded = status === undefined || status === "superseded" || undone || place < before?.places.status;
+    const isLate = superseded && status !== undefined && !undone;
+    if (!isRepeat && isLate) {
+      const written = { transition_id, status, title, attributes, author: user, place: place ?? "" };
+      this.world.latePosts.push({ tenant, artifact_id, written });
+    }
     if (!isRepeat && !undone && (!superseded || (title ?? attributes) !== undefined)) {
-      const details = { at: this, tenant, title, attributes, place, transition_id };
+      const details = { at: this, tenant, title, attributes, place, transition_id, author: user, isLate };
       this.world.post(artifact_id, superseded ? undefined : status, details);
     }
-    const committed_version = this.#factOf(tenant, artifact_id)?.version ?? timeOf(now());
+    const committed_version = this.#versionOf(tenant, artifact_id) ?? timeOf(now());
     const version = { committed_version, updated_at: committed_version.slice(0, 35) };
     const flags = { ...(superseded && { superseded }), ...(undone && { undone }) };
     const accepted = { artifact_id, transition_id, ...version, ...flags };
     return Response.json(accepted, { status: isRepeat ? 200 : 201 });
   }
 
-  #read(tenant, path, { artifact_id, prefix = "", page = "", limit, order, attribute, contains }, body) {
+  #read(tenant, path, { artifact_id, prefix = "", page = "", limit, order, attribute, conflicted, contains }, body) {
     const isSelected = (fact) =>
       fact.tenant === tenant &&
       fact.status !== null &&
       fact.artifact_id.startsWith(prefix) &&
-      satisfies(fact, attribute);
+      satisfies(fact, attribute) &&
+      (conflicted === undefined || conflicted === String("lost" in this.#stateOf(fact)));
     if (path === "/status-groups") {
       return Response.json({ items: [], total: [...this.#newest.values()].filter(isSelected).length, complete: true });
     }
@@ -205,7 +245,7 @@ class ModelNode {
       const rest = [...this.#newest.values()].filter((fact) => isSelected(fact) && keyOf(fact) > page);
       const items = rest.sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1)).slice(0, Math.min(limit, this.pageRows));
       return Response.json({
-        items: items.map(stateOf),
+        items: items.map((fact) => this.#stateOf(fact)),
         next: rest.length > items.length ? keyOf(items.at(-1)) : null,
       });
     }
@@ -215,16 +255,47 @@ class ModelNode {
       const answer = { cursors: {}, retired_versions: {} };
       for (const id of ids) {
         const fact = this.#factOf(tenant, id);
-        answer.cursors[id] = fact?.status ? stateOf(fact) : null;
+        answer.cursors[id] = fact?.status ? this.#stateOf(fact) : null;
         if (fact?.status === null) answer.retired_versions[id] = fact.version;
       }
       return Response.json(answer);
     }
     const fact = this.#factOf(tenant, artifact_id);
+    if (fact && path === "/projection/transitions") return Response.json(this.#history(fact));
+    if (fact && path === "/projection/conflicts")
+      return Response.json({ items: [], lost: this.lost(tenant, artifact_id) });
     const lacks = (other) => other.transition_id === contains && !this.log.includes(other);
     if (contains && this.world.facts.some(lacks)) return problem(504, "not-yet-replicated");
     if (!fact?.status) return problem(404, "not-projected", { retired_version: fact?.version });
-    return Response.json(stateOf(fact));
+    return Response.json(this.#stateOf(fact));
+  }
+
+  #history({ tenant, artifact_id }) {
+    const isOfIt = (fact) => fact.tenant === tenant && fact.artifact_id === artifact_id && fact.written;
+    const all = [...this.log, ...this.world.latePosts].filter(isOfIt).sort(byPlace);
+    const lost = this.lost(tenant, artifact_id, { wereLost: true }).map(({ transition_id }) => transition_id);
+    const entries = all.map(({ written: { place, ...entry } }) => ({
+      ...entry,
+      stamp: place,
+      ...(entry.status === undefined && { callback: true }),
+      ...(lost.includes(entry.transition_id) && { lost: true }),
+    }));
+    const last = entries.find(({ callback }) => !callback);
+    if (last?.status === null) {
+      const retirement = { stamp: last.stamp, author: last.author };
+      return { items: entries.filter(({ status }) => status !== null), next: null, retirement };
+    }
+    const deletion = entries.findIndex(({ status }) => status === null);
+    return { items: deletion < 0 ? entries : entries.slice(0, deletion), next: null };
+  }
+
+  #stateOf(fact) {
+    return stateOf(fact, this.lost(fact.tenant, fact.artifact_id));
+  }
+
+  #versionOf(tenant, artifact) {
+    const fact = this.#factOf(tenant, artifact);
+    return fact && (this.#stateOf(fact).committed_version ?? fact.version);
   }
 
   #openFeed(tenant, { prefix = "" }, since, expires, signal) {
@@ -246,7 +317,7 @@ class ModelNode {
       isSilent: this.condition === "buffered_feeds",
       tell: (fact, sequence) => {
         if (fact.tenant !== tenant || !fact.artifact_id.startsWith(prefix)) return;
-        const change = stateOf(this.#factOf(tenant, fact.artifact_id));
+        const change = this.#stateOf(this.#factOf(tenant, fact.artifact_id));
         send("change", change, sequence);
       },
       beat: (sequence = this.log.length) => {
@@ -318,6 +389,10 @@ export class World {
     toFake: ["setTimeout", "clearTimeout", "setInterval", "clearInterval", "Date", "performance"],
   });
   facts = [];
+  /** The posts whose status was superseded when it arrived. Only histories have them. */
+  latePosts = [];
+  /** Whether the nodes lack a write without which they cannot tell that a decision is lost. */
+  withholdsReports = false;
   transitions = new Set();
   /** The posts that the nodes have accepted, with their repeats. */
   received = [];
@@ -378,7 +453,7 @@ export class World {
   }
 
   /** A status of `null` retires the artifact, and `undefined` keeps its status. Each fact has the whole merged state. */
-  post(artifact_id, newStatus, { at = this.nodes[0], tenant = "acme", place, transition_id, ...given } = {}) {
+  post(artifact_id, newStatus, { at = this.nodes[0], tenant = "acme", place, transition_id, isLate, ...given } = {}) {
     const before = this.facts.findLast((fact) => fact.tenant === tenant && fact.artifact_id === artifact_id);
     const time = timeOf(now(), 10 * this.facts.length);
     const places = { ...before?.places };
@@ -392,6 +467,12 @@ export class World {
     const changes = Object.entries(given.attributes ?? {}).filter(([name, value]) => wins(`.${name}`, value));
     const merged = { ...before?.attributes, ...Object.fromEntries(changes) };
     const values = Object.entries(merged).filter(([, value]) => value !== null);
+    const written = {
+      ...given,
+      transition_id: transition_id ?? `t-${this.facts.length}`,
+      status: newStatus,
+      place: place ?? time,
+    };
     const fact = {
       tenant,
       artifact_id,
@@ -400,6 +481,8 @@ export class World {
       title,
       places,
       ...(status !== null && values.length > 0 && { attributes: Object.fromEntries(values) }),
+      written: isLate ? undefined : written,
+      unknown: this.cutAt === undefined ? [] : this.facts.filter((other) => !at.log.includes(other)),
       version: `${time}/${"0".repeat(16)}/${"0".repeat(16)}`,
       at: now(),
     };
@@ -420,6 +503,16 @@ export class World {
       for (const fact of this.facts.filter((fact) => !node.log.includes(fact))) node.apply(fact);
     }
     this.#beat();
+  }
+
+  stopWithholding() {
+    this.withholdsReports = false;
+    for (const node of this.nodes) node.tellAgain();
+  }
+
+  /** The keys of `localStorage`, without those of the statuses that a node has accepted. */
+  get storedEdits() {
+    return [...this.stored.keys()].filter((key) => !key.startsWith("plimsoll-decision-"));
   }
 
   /** Breaks all feeds so that they cannot be resumed. */

@@ -29,7 +29,7 @@ for (const owner of ["the mutation", "the cache"]) {
     world.setOnline(false);
     mutate(queries, { mutationFn: live.post, ...(owner === "the mutation" && { onMutate: dialog.wait }) }, APPROVE);
     await world.pass(5_000);
-    assert.deepEqual([statuses(list.data()), world.stored.size], [["a draft"], 0]);
+    assert.deepEqual([statuses(list.data()), world.storedEdits.length], [["a draft"], 0]);
     dialog.reject(new Error("cancelled"));
     await world.pass(0);
     world.setOnline(true);
@@ -50,7 +50,7 @@ for (const when of ["before the click", "during onMutate"]) {
     variables.title = "Set by onMutate";
     dialog.resolve({ some: "context" });
     await world.pass(60_000);
-    assert.deepEqual([statuses(list.data()), world.stored.size], [["a approved"], 1]);
+    assert.deepEqual([statuses(list.data()), world.storedEdits.length], [["a approved"], 1]);
     const persisted = structuredClone(dehydrate(queries, { shouldDehydrateQuery: () => false }));
     crash();
     await world.pass(0);
@@ -86,7 +86,7 @@ test("the first offline edit of a scope is stored, and equal later ones follow i
   const order = ["draft", "approved", "rejected", "approved"];
   for (const status of order) mutate(queries, { scope: { id: "a" }, mutationFn: live.post }, { ...APPROVE, status });
   await world.pass(1_000);
-  assert.equal(world.stored.size, 1);
+  assert.equal(world.storedEdits.length, 1);
   world.setOnline(true);
   await world.pass(5_000);
   assert.deepEqual([world.received.map(({ status }) => status), world.facts.at(-1).status], [order, "approved"]);
@@ -126,7 +126,7 @@ for (const obstacle of ["its scope", "its onMutate", "the function around post"]
     sub = "ann";
     await world.pass(10_000);
     const sent = world.received.map(({ user, status }) => `${user} ${status}`);
-    assert.deepEqual([sent, world.stored.size], [["ann approved"], 0]);
+    assert.deepEqual([sent, world.storedEdits.length], [["ann approved"], 0]);
   });
 }
 

@@ -171,6 +171,23 @@ test("a count is read at most once a second, and constant changes raise no alarm
   assert.deepEqual([count.data().total, states, reads()], [20, [], []]);
 });
 
+test("a longer page begins with the spare rows of a shorter one of the same list, even offline", async (t) => {
+  const { world, live, show } = openTab(t, 100);
+  await show(live.pageQuery({ limit: 2 }));
+  world.setOnline(false);
+  void live.post({ artifact_id: idOf(3), status: "approved" });
+  const [longer, longest] = [await show(live.pageQuery({ limit: 5 })), await show(live.pageQuery({ limit: 200 }))];
+  const otherList = await show(live.pageQuery({ limit: 5, order: "since" }));
+  assert.deepEqual([numbers(longer.data()), longer.data().rows[3].status], [range(0, 5), "approved"]);
+  assert.deepEqual(
+    [numbers(longest.data()), longest.data().hasMore, otherList.data()],
+    [range(0, 52), true, undefined],
+  );
+  world.setOnline(true);
+  await world.pass(3_000);
+  assert.deepEqual([numbers(longest.data()), longest.data().hasMore], [range(0, 100), false]);
+});
+
 test("a row comes from another query while there is no network, and never from a former user's", async (t) => {
   const { world, live, queries, show } = openTab(t, 3);
   await show(live.pageQuery());

@@ -35,6 +35,9 @@ function seeded(seed) {
 
 const pick = (items) => items[Math.floor(Math.random() * items.length)];
 
+/** The digest also depends on the lost decisions that a node has. */
+const stampOf = (version) => version.slice(0, 52);
+
 function contradicts({ attributes = {} }, conditions) {
   const named = conditions.filter((condition) => condition.split("=")[0] in attributes);
   return !satisfies({ attributes }, named);
@@ -52,6 +55,9 @@ function rowIn(kind, data, artifact) {
   const rows = { list: data, page: data?.rows }[kind];
   return rows === undefined ? data : rows.find(({ artifact_id }) => artifact_id === artifact);
 }
+
+/** How many of the pages' own decisions have lost, in all runs. */
+let lostDecisions = 0;
 
 class Run {
   world = new World();
@@ -121,6 +127,7 @@ class Run {
         [],
       );
       for (const { id, post, reason } of this.live.edits()) reasons.set(post.title ?? this.titles.get(id), reason);
+      this.checkLostDecisions(tenant);
     }
     for (const { title, tenants, clickedAt, wasShown, error, status } of this.posts) {
       const arrived = this.world.received.filter((post) => post.title === title);
@@ -139,13 +146,31 @@ class Run {
     }
   }
 
+  /** The user is told if their latest status for an artifact has lost to another writer's, and never of a loss that is none. */
+  checkLostDecisions(tenant) {
+    const { facts, received, near } = this.world;
+    const reports = this.live.edits().filter(({ state }) => state === "lost");
+    for (const { post, winner } of reports) assert.notEqual(winner?.status, post.status, JSON.stringify(post));
+    for (const artifact of ARTIFACTS) {
+      const isOfIt = (write) => write.tenant === tenant && write.artifact_id === artifact;
+      const own = received.filter(isOfIt).map(({ transition_id }) => transition_id);
+      const decisions = facts.filter((fact) => isOfIt(fact) && own.includes(fact.written?.transition_id));
+      const [last] = decisions.sort((one, other) => (one.written.place < other.written.place ? 1 : -1));
+      if (!last || !near.lost(tenant, artifact).some((lost) => lost.transition_id === last.transition_id)) continue;
+      lostDecisions += 1;
+      const isReported = reports.some(({ post }) => post.transition_id === last.transition_id);
+      assert.ok(isReported, `${last.written.title} has lost in silence`);
+    }
+  }
+
   show(optionsFor = () => ({})) {
     const kind = pick(["cursor", "projection", "row", "list", "list", "page", "count"]);
     const isList = ["list", "page", "count"].includes(kind);
     const id = pick(isList ? ["", "a/"] : ARTIFACTS);
     const attribute = isList ? pick([[], ...FILTERS]) : [];
-    const name = [kind, id, ...attribute].join(" ");
-    const options = { prefix: id, attribute, ...(kind === "page" && { limit: 2 }) };
+    const limits = kind === "page" ? [pick([2, 3])] : [];
+    const name = [kind, id, ...attribute, ...limits].join(" ");
+    const options = { prefix: id, attribute, ...(kind === "page" && { limit: limits[0] }) };
     const view = this.mount({ ...this.live[`${kind}Query`](isList ? options : id), ...optionsFor(name) });
     this.views.push({ ...view, kind, id, attribute, name, untoldSince: now() });
     return name;
@@ -164,7 +189,7 @@ class Run {
       );
       const isListed = row && satisfies(row, attribute);
       const isAbsent = (fact) => fact.status === null || !satisfies(fact, attribute);
-      const isShown = (fact) => (isListed ? fact.version === row.committed_version : isAbsent(fact));
+      const isShown = (fact) => (isListed ? stampOf(fact.version) === stampOf(row.committed_version) : isAbsent(fact));
       const index = facts.findLastIndex(isShown);
       if (isListed && index < 0) return this.user.since;
       if (isListed && kind !== "cursor")
@@ -237,6 +262,11 @@ class Run {
       assert.equal(view.result().status, "success", view.name);
       assert.equal(this.wrongSince(view), Number.POSITIVE_INFINITY, view.name);
       assert.doesNotMatch(JSON.stringify(view.data()), /optimistic/, view.name);
+      for (const artifact of view.kind === "cursor" ? [] : claimedIds(view.kind, view.id, view.data())) {
+        const row = rowIn(view.kind, view.data(), artifact);
+        const lost = JSON.stringify(this.world.near.lost(this.user.tenant, artifact));
+        if (row) assert.equal(JSON.stringify(row.lost ?? []), lost, view.name);
+      }
     }
     // A nearer node that has refused the feed several times is tried again only after minutes.
     for (let minutes = 0; minutes < 60 && this.world.openFeeds[0] !== "near"; minutes++) await this.pass(60_000);
@@ -334,6 +364,19 @@ const ACTIONS = {
       return run.pass(CUT_NOTICED_MS + pick([-9_000, -2_000, -100, 500]));
     },
   ],
+  loseDecision: [
+    2,
+    async (run) => {
+      const artifact = pick(ARTIFACTS);
+      const { world, live, user, views } = run;
+      world.cut();
+      const click = run.click({ artifact_id: artifact, status: "mine" }, live.post);
+      click.wasShown = views.some(({ data }) => data() !== undefined);
+      await run.pass(500);
+      world.post(artifact, pick(["theirs", "mine", null]), { at: world.far, tenant: user.tenant, author: "eve" });
+      return artifact;
+    },
+  ],
   offline: [1, ({ world }) => world.setOnline(false)],
   pauseFetches: [1, () => onlineManager.setOnline(false)],
   changeTab: [2, ({ world }) => world.setVisibility(pick(["hidden", "visible"]))],
@@ -400,7 +443,9 @@ async function runSeed(seed) {
   }
 }
 
-test("a page is current, or is told within 15 s", async () => {
+test("a page is current, or is told within 15 s", async (t) => {
   const [first, last = first] = (process.env.PLIMSOLL_TEST_SEEDS ?? "1-60").split("-").map(Number);
   for (let seed = first; seed <= last; seed++) await runSeed(seed);
+  t.diagnostic(`${lostDecisions} decisions of the pages have lost`);
+  assert.ok(lostDecisions > 0 || first === last);
 });

@@ -1,6 +1,13 @@
 // What has to compile, and what must not.
 
-import { type AttributeValue, isProblem, type NewTransition, Plimsoll, type Problem } from "@plimsoll/client";
+import {
+  type AttributeValue,
+  isProblem,
+  type LostDecision,
+  type NewTransition,
+  Plimsoll,
+  type Problem,
+} from "@plimsoll/client";
 import { LiveQueries } from "@plimsoll/client/query";
 import { type QueryClient, QueryObserver } from "@tanstack/query-core";
 
@@ -95,6 +102,14 @@ export async function keys(client: QueryClient): Promise<string> {
   // @ts-expect-error A list has rows.
   client.setQueryData(live.listQuery().queryKey, "saving");
   return (await live.post({ artifact_id: "a", status: status ?? "draft" })).committed_version;
+}
+
+export async function conflicts(client: QueryClient): Promise<string | undefined> {
+  const live = new LiveQueries(plimsoll, client);
+  const [row] = await client.fetchQuery(live.listQuery({ conflicted: true }));
+  const lost: LostDecision[] | undefined = row?.lost;
+  console.log(lost, (await plimsoll.statusGroups({ conflicted: false })).total);
+  return live.edits()[0]?.winner?.author;
 }
 
 export async function follow(): Promise<void> {
