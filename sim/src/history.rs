@@ -1,6 +1,7 @@
 //! The history of the clients' requests and responses, on which the invariants are checked.
 
 mod attempt;
+pub(crate) mod decisions;
 pub(crate) mod edits;
 pub(crate) mod followed;
 pub(crate) mod forming;

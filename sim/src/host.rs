@@ -374,7 +374,7 @@ impl Host {
         let observer = node.observer();
         let is_told = tokio::select! {
             biased;
-            never = observed::watch(observer, self.store(), &self.state.observed) => match never {},
+            never = observed::watch(observer, (self.number, self.store()), &self.state.observed) => match never {},
             () = node.ended() => false,
             // The other end is the host's own.
             _told = stopping.wait_for(|is_stopping| *is_stopping) => true,

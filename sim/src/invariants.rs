@@ -13,6 +13,7 @@ pub mod honest;
 pub mod keep;
 pub mod linear;
 mod listed;
+pub(crate) mod lost;
 mod merged;
 pub mod once;
 pub(crate) mod one_election;
@@ -173,6 +174,7 @@ pub type Property = (&'static str, fn(&Run) -> Vec<String>);
 /// *ordered*, which needs git logs, *merged*, *conditional* and *listed*, which need the editors' requests,
 /// *timely*, *available*, *ready* and *spread*, which need the faults, *quiet*, which the judge asks for, *refused*, which needs the contenders' answers,
 /// *repaired*, *undone*, *erased*, *deleted* and *purged*, which need the repairers' requests,
+/// *lost*, which needs the record of each node's decisions,
 /// *single* and *revoked*, which need those of the operators, and *followed*, which is judged during the run.
 pub const ALL: [Property; 11] = [
     ("converge", converge::broken),

@@ -20,12 +20,13 @@ use turmoil::{Builder, Sim};
 use crate::clock::EPOCH;
 use crate::faults::{Event, Fault, spans};
 use crate::history::History;
+use crate::history::decisions::Record;
 use crate::host::Host;
 use crate::impact::Impact;
 use crate::impact::measure::{Evidence, add_acknowledgements};
 use crate::invariants::{
-    Run, available, broken, broken_in_edits, broken_in_logs, fenced, green, one_election, ready, refused, repaired,
-    reported, revoked, single, sound_clocks, spread, timely, untended,
+    Run, available, broken, broken_in_edits, broken_in_logs, fenced, green, lost, one_election, ready, refused,
+    repaired, reported, revoked, single, sound_clocks, spread, timely, untended,
 };
 use crate::net::{Weather, clients_of, host_of};
 use crate::plan::{Plan, ResolvedPlan};
@@ -232,6 +233,7 @@ fn judged(
     verdict.broken.append(&mut broken_in_logs(&run, &git_logs));
     verdict.broken.append(&mut broken_in_edits(&run, &history.edits()));
     verdict.broken.append(&mut repaired::broken(&run, &history.repairs()));
+    verdict.broken.append(&mut broken_in_decisions(plan, hosts, &run, history, found.wrongly_filtered));
     verdict.broken.append(&mut broken_in_stamps(plan, hosts, &run));
     let of_fences = sound_clocks::fenced_by_one_peer(plan, &history.readiness().probes);
     verdict.broken.extend(of_fences.map(|what| Broken { promise: "fenced", what }));
@@ -262,6 +264,21 @@ fn judged(
     let impact = evidence.impact(injector.named_leaders);
     impact.fill(&mut verdict);
     Ok((verdict, impact))
+}
+
+fn broken_in_decisions(
+    plan: &ResolvedPlan,
+    hosts: &[Host],
+    run: &Run,
+    history: &History,
+    mut found: Vec<String>,
+) -> Vec<Broken> {
+    let record = Record::from_iter(hosts.iter().map(|host| host.observed().decisions.take_record()));
+    found.extend(lost::broken(run, &record, &history.edits()));
+    if !plan.faults.iter().any(|event| matches!(event.fault, Fault::Version { .. })) {
+        found.extend(lost::unrecorded(&record));
+    }
+    found.into_iter().map(|what| Broken { promise: "lost", what }).collect()
 }
 
 fn broken_in_stamps(plan: &ResolvedPlan, hosts: &[Host], run: &Run) -> Vec<Broken> {

@@ -39,7 +39,7 @@ pub mod typo;
 pub use backup::restore;
 pub use cluster::members_file;
 #[doc(hidden)]
-pub use observer::Observer;
+pub use observer::{LogPart, Observation, Observer};
 pub use plimsoll_cluster::net::{cluster_key, tls};
 pub use plimsoll_server::http::rate_limits::Rate;
 #[doc(hidden)]

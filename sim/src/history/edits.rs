@@ -2,7 +2,7 @@
 //!
 //! Times and stamps are kept as the API writes them. Those texts have a fixed length, so they sort in the order of time.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -16,6 +16,9 @@ pub(crate) const ROOT: &str = "docs/";
 
 /// The folders of those artifacts. The name of one begins with that of another, which a prefix has to tell apart.
 pub(crate) const FOLDERS: [&str; 3] = ["docs/specs/", "docs/specs-old/", "docs/specs/drafts/"];
+
+/// The names of the API tokens that editors use beside that of all clients.
+pub(crate) const AUTHORS: [&str; 2] = ["ann", "bob"];
 
 #[derive(Debug, Default)]
 pub(crate) struct Edits {
@@ -34,6 +37,11 @@ impl Edits {
         self.artifacts.get(artifact).is_some_and(|edited| edited.has_two_contents)
     }
 
+    /// Whether a transition was posted with `by_person` or with a precondition.
+    pub(crate) fn is_by_person(&self, artifact: &str, id: &str) -> bool {
+        self.artifacts.get(artifact).is_some_and(|edited| edited.by_people.contains(id))
+    }
+
     /// The ids of all transitions that were posted.
     pub(crate) fn transition_ids(&self) -> impl Iterator<Item = String> {
         self.artifacts.values().flat_map(|edited| edited.posts.keys().cloned())
@@ -47,6 +55,8 @@ pub(crate) struct Edited {
     pub(crate) posts: BTreeMap<String, Vec<Post>>,
     pub(crate) deletions: Vec<Try>,
     pub(crate) conditional_writes: Vec<ConditionalWrites>,
+    /// The ids of the transitions that count as a person's.
+    pub(crate) by_people: BTreeSet<String>,
     /// Whether one of its transition ids was sent with two contents.
     pub(crate) has_two_contents: bool,
 }
@@ -145,6 +155,8 @@ pub(crate) struct ConditionalWrites {
     /// `None` if the store did not know the artifact.
     pub(crate) before: Option<Version>,
     pub(crate) after: Option<Version>,
+    /// Whether the store has got a decision between the reads. Late ones can open and settle a conflict, and so bring a version back.
+    pub(crate) has_new_decision: bool,
     pub(crate) attempts: Vec<Try>,
 }
 
@@ -165,6 +177,8 @@ pub(crate) struct Shown {
     pub(crate) history: Vec<Transition>,
     /// The stamp of the latest deletion.
     pub(crate) tombstone: Option<String>,
+    /// The lost decisions of its projection.
+    pub(crate) lost: Vec<Value>,
 }
 
 /// A stored transition.

@@ -8,6 +8,7 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use serde::Deserialize;
+use serde_json::Value;
 
 use super::edits::{FOLDERS, ROOT, State};
 use crate::client::encoded;
@@ -26,7 +27,7 @@ pub(crate) const STATUSES: [(&str, &str); 6] = [
 /// The queries of a run. They are few, so that a node which keeps results is asked the same again after changes.
 const QUERIES: usize = 6;
 
-const FILTERS: [Filter; 19] = [
+const FILTERS: [Filter; 21] = [
     Filter::Status("Accepted"),
     Filter::Status("in_review"),
     Filter::Group("accepted."),
@@ -46,6 +47,8 @@ const FILTERS: [Filter; 19] = [
     Filter::Attribute { name: "labels", value: "api" },
     Filter::Attribute { name: "priority", value: "2.5" },
     Filter::Attribute { name: "blocked", value: "true" },
+    Filter::Conflicted(true),
+    Filter::Conflicted(false),
 ];
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -81,6 +84,7 @@ pub(crate) enum Filter {
         value: &'static str,
     },
     WithoutAttribute(&'static str),
+    Conflicted(bool),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -153,6 +157,7 @@ impl Filter {
             Self::SinceAfter(_) => "since_after",
             Self::ExceptAttribute { .. } => "except_attribute",
             Self::WithoutAttribute(_) => "without_attribute",
+            Self::Conflicted(_) => "conflicted",
             Self::Search(_) => "search",
             Self::Text(_) => "text",
             Self::Attribute { .. } => "attribute",
@@ -168,6 +173,7 @@ impl Filter {
             | Self::WithoutAttribute(text)
             | Self::Search(text)
             | Self::Text(text) => text.to_owned(),
+            Self::Conflicted(is_conflicted) => is_conflicted.to_string(),
             Self::SinceBefore(time) | Self::SinceAfter(time) => UnixNanos::new(0).after(EPOCH + time).to_text(),
             Self::Attribute { name, value } | Self::ExceptAttribute { name, value } => format!("{name}={value}"),
         }
@@ -194,6 +200,8 @@ pub(crate) struct Listing {
 pub(crate) struct Row {
     pub(crate) artifact_id: String,
     pub(crate) group: String,
+    #[serde(default)]
+    pub(crate) lost: Vec<Value>,
     /// It has no refs.
     #[serde(flatten)]
     pub(crate) state: State,

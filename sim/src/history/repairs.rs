@@ -48,21 +48,6 @@ impl Repairs {
     pub(crate) fn deletions_of(&self, artifact: &str) -> impl Iterator<Item = &Deletion> {
         self.deletions.iter().filter(move |deletion| deletion.artifact == artifact && may_be_stored(&deletion.attempt))
     }
-
-    /// Whether a store that was not upgraded may have deleted an artifact. Of such deletions, only the latest is kept.
-    pub(crate) fn may_have_old_deletion(&self, artifact: &str) -> bool {
-        self.deletions_of(artifact).any(|deletion| !deletion.is_upgraded)
-    }
-
-    /// Whether a command can have selected a write. Another node may have had a transition with another stamp, and a mark on an
-    /// old deletion passes to a later one.
-    pub(crate) fn may_have_selected(&self, command: &Command, write: &Logged) -> bool {
-        if write.id.is_deletion && !self.may_have_old_deletion(&write.id.artifact) {
-            command.selection.matches(write)
-        } else {
-            command.selection.may_match(&write.id)
-        }
-    }
 }
 
 /// The name of the API token of the repairer near a node.
@@ -192,8 +177,6 @@ pub(crate) struct Deletion {
     pub(crate) artifact: String,
     /// No correct clock gives it an earlier stamp.
     pub(crate) not_before: String,
-    /// Whether its store was upgraded for sure, and so has made it a write of its own.
-    pub(crate) is_upgraded: bool,
     pub(crate) attempt: Try,
 }
 
@@ -228,6 +211,13 @@ pub(crate) struct Command {
     pub(crate) attempt: Try,
     /// The selected writes that its node had both before and after it. Empty unless it was acknowledged.
     pub(crate) covered: Vec<WriteId>,
+}
+
+impl Command {
+    /// Whether it can have selected a write. Its node may have had a transition with another stamp.
+    pub(crate) fn may_have_selected(&self, write: &Logged) -> bool {
+        if write.id.is_deletion { self.selection.matches(write) } else { self.selection.may_match(&write.id) }
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

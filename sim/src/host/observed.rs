@@ -1,4 +1,5 @@
-//! What the simulator sees inside a node: when the users' posts arrive, whether it is ready and upgraded, and whether it leads the ledger.
+//! What the simulator sees inside a node: when the users' posts arrive, which decisions it has and reports as lost, whether it is ready
+//! and upgraded, and whether it leads the ledger.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -7,10 +8,12 @@ use std::time::Duration;
 
 use futures_util::future::join;
 use parking_lot::Mutex;
-use plimsoll_node::Observer;
+use plimsoll_node::{Observation, Observer};
 use tokio::time::sleep;
 
 use crate::clock::now;
+use crate::history::Store;
+use crate::history::decisions::Recorder;
 
 /// The ids of the users' transitions begin with this.
 pub(crate) const USER_PREFIX: &str = "u";
@@ -30,8 +33,9 @@ pub(crate) struct Observed {
     arrivals: BTreeMap<String, Vec<Arrival>>,
     last_ready: Option<Duration>,
     waits_until_ready: Vec<Range<Duration>>,
-    /// The store that the latest node has upgraded or found upgraded, and when that was first seen.
-    upgraded: Option<(u64, Duration)>,
+    /// The store that the latest node has upgraded or found upgraded.
+    upgraded: Option<u64>,
+    pub(crate) decisions: Recorder,
     /// When it was last seen to lead the ledger, and in which term.
     leadership: Option<(Duration, u64)>,
     /// The three voters when it was last seen to lead, with the term.
@@ -58,9 +62,9 @@ impl Observed {
         self.last_ready.is_some()
     }
 
-    /// `None` while that store keeps the format of the previous release.
-    pub(crate) fn upgraded_at(&self, store: u64) -> Option<Duration> {
-        self.upgraded.filter(|(upgraded, _)| *upgraded == store).map(|(_, at)| at)
+    /// `false` while that store keeps the format of the previous release.
+    pub(crate) fn is_upgraded(&self, store: u64) -> bool {
+        self.upgraded == Some(store)
     }
 
     /// The periods in which the node was down or not ready, and after which it was ready.
@@ -74,6 +78,18 @@ impl Observed {
         Some(((seen + POLL_INTERVAL).min(now), term))
     }
 
+    fn observe(&mut self, store: Store, observation: Observation) {
+        match observation {
+            Observation::Facts(part) => {
+                for transition in part.facts.iter().filter_map(|(_, fact)| fact.transition()) {
+                    self.arrive(transition.id.as_str(), Arrival { store: store.1, at: now() });
+                }
+                self.decisions.follow(store, &part);
+            }
+            Observation::Lost(artifact, lost) => self.decisions.sample(artifact.as_str(), lost),
+        }
+    }
+
     fn arrive(&mut self, id: &str, arrival: Arrival) {
         if id.starts_with(USER_PREFIX) && self.arrivals(id).iter().all(|earlier| earlier.store != arrival.store) {
             self.arrivals.entry(id.to_owned()).or_default().push(arrival);
@@ -81,8 +97,8 @@ impl Observed {
     }
 
     fn poll(&mut self, observer: &Observer, store: u64, now: Duration) {
-        if observer.is_upgraded() {
-            self.upgraded.get_or_insert((store, now));
+        if observer.is_upgraded() && self.upgraded.replace(store).is_none() {
+            tracing::info!("the store has the newest format");
         }
         if observer.is_ready() {
             let since = self.last_ready.replace(now).unwrap_or_default();
@@ -111,13 +127,13 @@ impl Observed {
 }
 
 /// Watches a node until the future is dropped.
-pub(super) async fn watch(observer: Observer, store: u64, observed: &Mutex<Observed>) -> Infallible {
+pub(super) async fn watch(observer: Observer, store: Store, observed: &Mutex<Observed>) -> Infallible {
     let observed = || observed.lock();
     observed().upgraded = None;
-    let following = observer.follow_transitions(|id| observed().arrive(id, Arrival { store, at: now() }));
+    let following = observer.follow_log(|observation| observed().observe(store, observation));
     let polling = async {
         loop {
-            observed().poll(&observer, store, now());
+            observed().poll(&observer, store.1, now());
             sleep(POLL_INTERVAL).await;
         }
     };

@@ -6,6 +6,7 @@ use plimsoll_wire::peer::v1::{Member, RosterEntry, SPOKEN};
 
 use super::SPY;
 use crate::client::{TOKEN, token_of};
+use crate::history::edits::AUTHORS;
 use crate::history::repairs::author_near;
 use crate::net::{HTTP_PORT, PEER_PORT, address_of};
 use crate::scenario::Scenario;
@@ -48,10 +49,11 @@ pub(super) fn config(number: u8, region: &str, scenario: &Scenario) -> anyhow::R
     }
     let scopes = if scenario.workload.tokens > 0.0 { "read+write+admin+tokens" } else { "read+write+admin" };
     let mut tokens = vec![format!("acme:{TOKEN}:{scopes}"), format!("spy:{SPY}:read+write")];
+    let mut authors = Vec::from(AUTHORS.map(str::to_owned));
     if scenario.workload.repairs > 0.0 {
-        let authors = (1..=scenario.nodes()).map(author_near);
-        tokens.extend(authors.map(|author| format!("acme:{}:{scopes}:{author}", token_of(&author))));
+        authors.extend((1..=scenario.nodes()).map(author_near));
     }
+    tokens.extend(authors.iter().map(|author| format!("acme:{}:{scopes}:{author}", token_of(author))));
     let variables = vec![("PLIMSOLL_TOKENS".to_owned(), tokens.join(","))];
     Ok(Config::load(&Sources { file: None, variables, flags })?)
 }

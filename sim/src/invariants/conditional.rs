@@ -30,7 +30,7 @@ fn wrong_in(edited: &Edited, writes: &ConditionalWrites) -> Option<&'static str>
         return Some("accepted a write");
     }
     // A status that arrives and then loses to other content under its id leaves no version that would show the change.
-    let may_hide_changes = edited.has_two_contents && writes.after.is_none();
+    let may_hide_changes = writes.has_new_decision || (edited.has_two_contents && writes.after.is_none());
     let is_unchanged = writes.before == writes.after && !may_hide_changes;
     if is_unchanged && holds(writes.condition, writes.before) && writes.attempts.iter().any(got_412) {
         return Some("refused a write");
@@ -82,7 +82,7 @@ mod tests {
     /// Writes between two reads that both show `shown`.
     fn writes(condition: Condition, shown: Option<Version>, outcomes: &[Outcome]) -> ConditionalWrites {
         let attempts = outcomes.iter().map(|outcome| tried(1, outcome.clone())).collect();
-        ConditionalWrites { condition, before: shown, after: shown, attempts }
+        ConditionalWrites { condition, before: shown, after: shown, has_new_decision: false, attempts }
     }
 
     #[test]
@@ -116,6 +116,7 @@ mod tests {
         assert_eq!(wrong_in(&Edited { has_two_contents: true, ..Edited::default() }, &unknown), None);
         let unchanged = writes(Condition::Matches(alive(5, 1)), Some(alive(5, 1)), &[refused()]);
         assert_eq!(wrong_in(&edited, &unchanged), Some("refused a write"));
+        assert_eq!(wrong_in(&edited, &ConditionalWrites { has_new_decision: true, ..unchanged.clone() }), None);
         assert_eq!(wrong_in(&edited, &ConditionalWrites { after: Some(alive(6, 1)), ..unchanged }), None);
         assert_eq!(
             wrong_in(&edited, &writes(Condition::IsAbsent, Some(deleted(5)), &[refused()])),

@@ -58,7 +58,8 @@ fn wrong_about_unchanged(Listing { node, query, unchanged, rows, counts, values,
 
 fn row_of(view: &View) -> Option<Row> {
     let state = State { produced_refs: Vec::new(), removed_refs: Vec::new(), ..view.shown.state.clone()? };
-    Some(Row { artifact_id: view.artifact.clone(), group: group_of(&state.status).to_owned(), state })
+    let group = group_of(&state.status).to_owned();
+    Some(Row { artifact_id: view.artifact.clone(), group, lost: view.shown.lost.clone(), state })
 }
 
 fn group_of(status: &str) -> &'static str {
@@ -77,7 +78,7 @@ fn select(query: &Query, rows: impl Iterator<Item = Row>) -> Vec<Row> {
 
 /// Rows without a value come last in both directions.
 fn compare(query: &Query, one: &Row, other: &Row) -> Ordering {
-    let key = |Row { artifact_id, group, state }: &Row| match query.order {
+    let key = |Row { artifact_id, group, state, .. }: &Row| match query.order {
         Order::Id => Some(artifact_id.clone()),
         Order::Since => Some(state.since.clone()),
         Order::Title => state.title.as_deref().map(with_padded_numbers),
@@ -110,6 +111,7 @@ fn passes(row: &Row, filter: Filter) -> bool {
         Filter::SinceAfter(_) => *since > filter.argument(),
         Filter::ExceptAttribute { name, value } => !passes(row, Filter::Attribute { name, value }),
         Filter::WithoutAttribute(name) => !attributes.contains_key(name),
+        Filter::Conflicted(is_conflicted) => row.lost.is_empty() != is_conflicted,
         Filter::Search(part) => contains(&row.artifact_id, part),
         Filter::Text(words) => {
             let mut texts: Vec<String> = attributes.values().flat_map(texts_of).collect();
@@ -149,7 +151,7 @@ fn are_values_right(values: &[ValueCount], query: &Query, rows: &[Row]) -> bool 
 fn are_counts_right(counts: &Counts, query: &Query, rows: &[Row]) -> bool {
     let mut groups: BTreeMap<&str, GroupCount> = BTreeMap::new();
     let mut folders = BTreeSet::new();
-    for Row { artifact_id, group, state } in rows {
+    for Row { artifact_id, group, state, .. } in rows {
         let empty = || GroupCount { group: group.clone(), count: 0, since: state.since.clone() };
         let counted = groups.entry(group).or_insert_with(empty);
         counted.count += 1;

@@ -32,7 +32,7 @@ pub(crate) fn broken(run: &Run, repairs: &Repairs) -> Vec<Broken> {
             ("repaired", missing_posts(run, repairs, log)),
             ("repaired", wrong_contents(repairs, log)),
             ("repaired", views.iter().filter_map(|view| check_artifact(log, view).err()).collect()),
-            ("repaired", repairs.pasts.iter().filter_map(|past| check_past(repairs, log, past).err()).collect()),
+            ("repaired", repairs.pasts.iter().filter_map(|past| check_past(log, past).err()).collect()),
             ("deleted", views.iter().filter_map(|view| deleted::check(run, repairs, log, view).err()).collect()),
             ("purged", purged::broken(run, repairs, log)),
             ("erased", erased::without_command(repairs, log)),
@@ -148,11 +148,8 @@ fn check_artifact(log: &Log, view: &View) -> Result<(), String> {
 }
 
 /// A past that the node claims to know is the fold of the writes up to then. Only a later deletion can make it unknown.
-fn check_past(repairs: &Repairs, log: &Log, past: &Past) -> Result<(), String> {
+fn check_past(log: &Log, past: &Past) -> Result<(), String> {
     let Past { artifact, time, is_known, state } = past;
-    if repairs.may_have_old_deletion(artifact) {
-        return Ok(());
-    }
     let (earlier, later): (Vec<&Logged>, _) =
         writes_of(log, artifact).into_iter().partition(|write| write.accepted_at <= *time);
     if !is_known && !later.iter().any(|write| write.is_live_deletion()) {

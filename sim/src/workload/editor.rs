@@ -1,7 +1,8 @@
 //! An editor: a probe that uses every field, precondition and list filter of the API.
 //!
 //! All editors work on the same few artifacts, at random nodes, so their writes often conflict. They move on to new artifacts during
-//! the run. That leaves many final states to judge, and deleted artifacts that stay deleted until their purge.
+//! the run. That leaves many final states to judge, and deleted artifacts that stay deleted until their purge. Each action has a random
+//! author, and is that of a tool or of a person.
 
 mod script;
 
@@ -15,10 +16,10 @@ use rand::rngs::StdRng;
 use serde_json::json;
 use tokio::time::sleep;
 
-use self::script::{Action, Draft, Precondition, Script};
+use self::script::{Action, Choice, Draft, Precondition, Script, Sender};
 use super::{Clients, Pace, lister, now};
-use crate::client::{Answer, Asking, ask, encoded};
-use crate::history::edits::{Condition, ConditionalWrites, FOLDERS, Post, ProducedRef};
+use crate::client::{Answer, Asking, TOKEN, ask, encoded, token_of};
+use crate::history::edits::{Condition, ConditionalWrites, FOLDERS, Post, ProducedRef, ROOT};
 use crate::history::followed::Version;
 use crate::history::{Outcome, Try, stamp_of};
 
@@ -69,7 +70,7 @@ pub(super) async fn edit(clients: &Clients, mut rng: StdRng, pace: Pace) {
             workload.doubled > 0.0 && number.is_multiple_of(TWO_CONTENTS_EVERY) && rng.random_bool(0.3);
         let mut script = Script { rng: &mut rng, name: format!("d{}-{count}", clients.nearest) };
         let action = if has_two_contents { script.two_contents() } else { script.action(workload) };
-        let editor = Editor { clients, artifact: &artifact, node, other: clients.after(node) };
+        let editor = Editor { clients, artifact: &artifact, node, other: clients.after(node), sender: script.sender() };
         editor.act(action, last_read.entry(number).or_default()).await;
     }
 }
@@ -81,6 +82,7 @@ struct Editor<'a> {
     node: u8,
     /// For actions that need a second node.
     other: u8,
+    sender: Sender,
 }
 
 enum Write<'a> {
@@ -131,8 +133,23 @@ impl Editor<'_> {
                     self.post(&draft, node).await;
                 }
             }
+            Action::Settle { draft, choice } => self.settle(draft, choice).await,
             Action::List(index) => lister::look(clients, node, index).await,
         }
+    }
+
+    /// Where a deletion was lost, it keeps the winning status.
+    async fn settle(&self, mut draft: Draft, choice: Choice) {
+        let path = format!("/projections?prefix={}&conflicted=true&order=-since&limit=1", encoded(ROOT));
+        let asking = Asking { patience: PATIENCE, ..Asking::of(self.node, Method::GET, &path) };
+        let Ok(Answer { body, .. }) = ask(&self.clients.weather, asking).await else { return };
+        let item = &body["items"][0];
+        let Some(artifact) = item["artifact_id"].as_str() else { return };
+        let lost = item["lost"][0]["status"].as_str().filter(|_| matches!(choice, Choice::Lost));
+        draft.content.status = lost.or(item["status"].as_str()).map(str::to_owned);
+        draft.occurred_at = None;
+        tracing::info!(artifact, ?choice, "settles a conflict");
+        Editor { artifact, ..*self }.post(&draft, self.node).await;
     }
 
     /// Returns whether the post was acknowledged.
@@ -143,6 +160,8 @@ impl Editor<'_> {
     /// Sends writes at once with the same precondition, and reads the version before and after them.
     async fn write_if(&self, precondition: Precondition, writes: &[Write<'_>], last_read: &mut Option<Version>) {
         let store = self.clients.store(self.node);
+        let host = self.clients.host(self.node);
+        let sequence = host.observed().decisions.sequence();
         let Some(cursor) = self.read_cursor().await else { return };
         let before = Version::of(&cursor.body);
         let condition = match precondition {
@@ -156,7 +175,9 @@ impl Editor<'_> {
         let attempts = attempts.into_iter().flatten().collect();
         let Some(cursor) = self.read_cursor().await else { return };
         if self.clients.is_current(store) {
-            let writes = ConditionalWrites { condition, before, after: Version::of(&cursor.body), attempts };
+            let has_new_decision = host.observed().decisions.has_decision_after(sequence, self.artifact);
+            let after = Version::of(&cursor.body);
+            let writes = ConditionalWrites { condition, before, after, has_new_decision, attempts };
             self.clients.history.edits().of(self.artifact).conditional_writes.push(writes);
         }
     }
@@ -169,7 +190,7 @@ impl Editor<'_> {
 
     /// Sends a write, and records it. `None` if the plan leaves it out.
     async fn write(&self, write: &Write<'_>, node: u8, condition: Option<Condition>) -> Option<Try> {
-        let Self { clients, artifact, .. } = *self;
+        let Self { clients, artifact, sender, .. } = *self;
         let Write::Post(draft) = write else {
             clients.history.begin_deletion(artifact, node);
             let path = format!("/projections/{}", encoded(artifact));
@@ -188,6 +209,12 @@ impl Editor<'_> {
         if let Some(time) = &occurred_at {
             transition["occurred_at"] = json!(time);
         }
+        if sender.is_person {
+            transition["by_person"] = json!(true);
+        }
+        if sender.is_person || condition.is_some() {
+            clients.history.edits().of(artifact).by_people.insert(id.clone());
+        }
         if opens_ref && let Some(resolved) = content.produced_refs.first() {
             transition["produced_refs"] = json!([ProducedRef::pending(resolved.name.clone()), resolved]);
         }
@@ -201,8 +228,9 @@ impl Editor<'_> {
         Some(attempt)
     }
 
-    async fn send(&self, mut asking: Asking<'_>, condition: Option<Condition>) -> Try {
-        asking.patience = PATIENCE;
+    async fn send(&self, asking: Asking<'_>, condition: Option<Condition>) -> Try {
+        let token = self.sender.author.map_or_else(|| TOKEN.to_owned(), token_of);
+        let mut asking = Asking { token: Some(&token), patience: PATIENCE, ..asking };
         asking.headers.extend(condition.map(|condition| match condition {
             Condition::Matches(version) => ("if-match", format!("\"{}\"", version.token)),
             Condition::Exists => ("if-match", "*".to_owned()),

@@ -12,10 +12,12 @@ use crate::net::Weather;
 
 /// Sends one of the run's queries, chosen by its index modulo their number, and records the responses.
 ///
-/// It also lists all artifacts before and afterwards, which needs no index. An artifact with the same version in both has not changed.
+/// It also lists all artifacts before and afterwards, which needs no index. An artifact with the same version in both has not changed,
+/// unless decisions have arrived: late ones can open and settle a conflict, and so bring a version back.
 pub(super) async fn look(clients: &Clients, node: u8, index: usize) {
     let queries = Query::of_seed(clients.plan.seed);
     let store = clients.store(node);
+    let sequence = clients.host(node).observed().decisions.sequence();
     let path = format!("/projections?prefix={}&limit=1000", encoded(ROOT));
     let all = async || items(&clients.weather, node, &path).await;
     let Ok(before) = all().await else { return };
@@ -25,6 +27,8 @@ pub(super) async fn look(clients: &Clients, node: u8, index: usize) {
     {
         let unchanged = before.iter().filter(|item| after.contains(item));
         listing.unchanged = unchanged.filter_map(|item| Row::deserialize(item).ok()).collect();
+        let observed = clients.host(node).observed();
+        listing.unchanged.retain(|row| !observed.decisions.has_decision_after(sequence, &row.artifact_id));
     }
     clients.history.edits().listings.push(listing);
 }

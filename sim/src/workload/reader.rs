@@ -111,7 +111,9 @@ async fn look_at_state(clients: &Clients, artifact: &str) {
 
 /// The part of a projection that its token stands for.
 pub(super) fn state_of(projection: &Value) -> String {
-    ["status", "produced_refs", "title", "url", "attributes"].map(|field| projection[field].to_string()).join(" ")
+    ["status", "produced_refs", "title", "url", "attributes", "lost"]
+        .map(|field| projection[field].to_string())
+        .join(" ")
 }
 
 async fn look_at_metrics(clients: &Clients) {

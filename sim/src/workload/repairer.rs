@@ -123,19 +123,17 @@ impl Repairer<'_> {
         let clients = self.clients;
         let node = clients.nearest;
         let store = clients.store(node);
-        let is_upgraded = clients.host(node).observed().upgraded_at(store.1).is_some();
         let Ok(log) = self.inspector().log(Some(artifact)).await else { return };
         clients.history.begin_deletion(artifact, node);
         let (not_before, asked) = (time_before(CLOCK_SLACK), true_time());
         let (attempt, _) =
             self.send(Method::DELETE, &format!("/projections/{}", encoded(artifact)), String::new()).await;
         tracing::info!(artifact, node, outcome = ?attempt.outcome, "was told of the deletion");
-        let is_upgraded = is_upgraded && clients.is_current(store);
         let is_absent = is_not_found(&attempt);
         let artifact = artifact.to_owned();
-        let deletion = Deletion { artifact: artifact.clone(), not_before, is_upgraded, attempt };
+        let deletion = Deletion { artifact: artifact.clone(), not_before, attempt };
         clients.history.repairs().deletions.push(deletion);
-        if is_absent && is_upgraded && self.log_at(store, Some(&artifact)).await.as_ref() == Some(&log) {
+        if is_absent && self.log_at(store, Some(&artifact)).await.as_ref() == Some(&log) {
             let decision = Decision { node, artifact, asked, told: true_time(), log, decided: Decided::NotDeleted };
             clients.history.repairs().decisions.push(decision);
         }

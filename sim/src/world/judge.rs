@@ -1,6 +1,7 @@
 //! The judge waits until the storm is over, nothing is posted any more, and all nodes are ready and equal; sees that each takes a
 //! write; and writes down what they show.
 
+mod conflicts;
 mod copies;
 mod deployments;
 mod edits;
@@ -26,7 +27,7 @@ use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 
-use crate::client::{Asking, ask};
+use crate::client::{Asking, ask, encoded};
 use crate::history::edits::ROOT as EDITS_ROOT;
 use crate::history::git_log::Stage;
 use crate::history::ledger::LedgerCopy;
@@ -69,6 +70,8 @@ pub(super) struct Found {
     pub(super) deployments: Deployments,
     /// The pull requests of which nodes tell differently where they are.
     pub(super) disagreements: Vec<String>,
+    /// The nodes whose filter `conflicted` disagrees with their list of conflicts.
+    pub(super) wrongly_filtered: Vec<String>,
     /// The problems that nodes still report once the cluster has healed.
     pub(super) false_alarms: Vec<String>,
     pub(super) files_short_of_copies: Vec<String>,
@@ -164,6 +167,7 @@ impl Judge {
         }
         join(self.finish_followers(), self.view_edits()).await;
         self.view_repairs().await;
+        self.view_conflicts().await;
         self.view_tokens().await;
         self.view_git_logs(Stage::Settled).await;
         for node in self.nodes() {
@@ -339,11 +343,12 @@ impl Judge {
 
     async fn listed(&self, node: u8, path: &str) -> anyhow::Result<Vec<Value>> {
         let (mut items, mut next) = (Vec::new(), String::new());
+        let separator = if path.contains('?') { '&' } else { '?' };
         loop {
-            let mut page = self.got(node, &format!("{path}?limit=1000{next}")).await?;
+            let mut page = self.got(node, &format!("{path}{separator}limit=1000{next}")).await?;
             items.append(page["items"].as_array_mut().context("a list has items")?);
             match page["next"].as_str() {
-                Some(position) => next = format!("&page={position}"),
+                Some(position) => next = format!("&page={}", encoded(position)),
                 None => return Ok(items),
             }
         }

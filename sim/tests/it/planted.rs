@@ -15,7 +15,7 @@ const SEEDS_AT_ONCE: usize = 2;
 
 /// A bug, its scenario, the most seeds that the search may take, and a promise that the bug breaks. The promise may be
 /// followed by the first words of its message.
-const SEARCHES: [(&str, &str, usize, &str); 65] = [
+const SEARCHES: [(&str, &str, usize, &str); 67] = [
     ("greater-stamp-kept", STANDARD, 100, "forward"),
     ("ack-before-sync", "planted/power-cuts.toml", 40, "keep"),
     ("copy-counted-when-sent", "planted/lost-disk.toml", 10, "keep"),
@@ -81,6 +81,8 @@ const SEARCHES: [(&str, &str, usize, &str); 65] = [
     ("remainder-loses-erasures", "purged-repairs", 10, "erased: value came back"),
     ("purge-keeps-values", "repairs", 10, "purged: never purged"),
     ("index-keeps-old-status", STANDARD, 40, "listed"),
+    ("conflict-overlooked", "planted/split-decisions.toml", 10, "lost: not reported"),
+    ("conflict-invented", "planted/split-decisions.toml", 10, "lost: false report"),
 ];
 
 fn run(scenario: &str, seed: usize, more: &[&str]) -> String {

@@ -2,6 +2,15 @@
 
 use super::{simulate, text};
 
+/// The trace of the first seed of a scenario, which has to be sound.
+fn trace_of(scenario: &str) -> String {
+    let folder = tempfile::TempDir::new().expect("a folder can be made");
+    let trace = folder.path().join("trace").display().to_string();
+    let output = simulate(&["run", scenario, "--trace", &trace]);
+    assert!(output.status.success(), "{}", text(&output));
+    std::fs::read_to_string(trace).expect("the run has written its trace")
+}
+
 /// Under all kinds of faults.
 #[test]
 fn invariants_hold_under_random_faults() {
@@ -51,58 +60,33 @@ fn after_a_partition_all_nodes_agree_on_where_each_change_is() {
     panic!("no answer has the steps {missing:?}");
 }
 
-/// A simulated node of the previous version can parse all positions, so no invariant would notice that they are bound too early.
+/// A simulated node of the previous version can read all facts, so no invariant would notice that they get the new format too early.
 #[test]
-fn positions_are_bound_once_the_last_member_is_upgraded() {
-    let folder = tempfile::TempDir::new().unwrap();
-    let [file, trace] = ["upgrade.toml", "trace"].map(|name| folder.path().join(name).display().to_string());
-    let scenario = "name = 'upgrade'\nlasting = '12s'\nregion = [{ name = 'eu', nodes = 3 }]\n\
-                    links.within.latency = '10ms'\nworkload = { reads = 0, directives = 0 }\n\
-                    [[fault]]\nat = '0s'\nversion = 'n3'\nnewest = 'previous'\n\
-                    [[fault]]\nat = '5s'\nrolling = 'n3'\nevery = '1s'\nnewest = 'all'";
-    std::fs::write(&file, scenario).unwrap();
-    let output = simulate(&["run", &file, "--trace", &trace]);
-    assert!(output.status.success(), "{}", text(&output));
-    let trace = std::fs::read_to_string(trace).unwrap();
-    let (before, after) = trace.split_once("n3 speaks all versions").unwrap();
-    let is_last_position_bound = |part: &str| {
-        let read = part.lines().rfind(|line| line.contains("the follower reads")).unwrap();
-        read.split_once("position=\"").unwrap().1.split('"').next().unwrap().contains('.')
-    };
-    assert_eq!([before, after].map(is_last_position_bound), [false, true]);
+fn conflicts_are_recorded_and_reported_once_the_last_member_is_upgraded() {
+    let trace = trace_of("rolling-upgrade");
+    let (before, after) = trace.rsplit_once("n1 speaks all versions").unwrap();
+    assert!(before.contains("is_recorded=false"), "no decision was made before the upgrade");
+    for event in ["the store has the newest format", "is_recorded=true", "reports lost decisions"] {
+        assert_eq!([before, after].map(|part| part.contains(event)), [false, true], "{event}");
+    }
 }
 
-/// A simulated node of the previous version can merge such a post, so no invariant would notice that it is accepted too early.
+/// The invariant *lost* would also hold if no decision were lost, or if the judge left them all undecided.
 #[test]
-fn a_post_without_a_status_opens_a_ref_once_the_last_member_is_upgraded() {
-    let folder = tempfile::TempDir::new().unwrap();
-    let trace = folder.path().join("trace").display().to_string();
-    let output = simulate(&["run", "rolling-upgrade", "--trace", &trace]);
-    assert!(output.status.success(), "{}", text(&output));
-    let trace = std::fs::read_to_string(trace).unwrap();
-    let id_in = |line: &str| line.split(' ').find(|word| word.starts_with("id=")).map(str::to_owned);
-    let ids_with = |word: &str| Vec::from_iter(trace.lines().filter(|line| line.contains(word)).filter_map(id_in));
-    // An id can have two contents. A post that also resolves its ref needs no upgrade.
-    let others = [ids_with("\"status\""), ids_with("\"resolved\"")].concat();
-    let mut openings = ids_with("\"pending\"");
-    openings.retain(|id| !others.contains(id));
-    let has_outcome = |part: &str, outcome: &str| {
-        let told = part.lines().filter(|line| line.contains("was told") && line.contains(outcome));
-        told.filter_map(id_in).any(|id| openings.contains(&id))
-    };
-    let (before, after) = trace.rsplit_once("n1 speaks all versions").unwrap();
-    assert!(has_outcome(before, "503 upgrade-needed") && !has_outcome(before, "Stands"));
-    assert!(has_outcome(after, "Stands"));
+fn partitions_leave_lost_decisions_that_are_judged() {
+    for scenario in ["region-loss", "repairs"] {
+        let trace = trace_of(scenario);
+        let line = trace.lines().find(|line| line.contains("judged the reports of lost decisions")).unwrap();
+        let count = |name: &str| line.split(' ').find_map(|word| word.strip_prefix(name)?.parse::<u32>().ok()).unwrap();
+        assert!(count("lost=") >= 3 && count("undecided=") * 4 <= count("lost="), "{scenario}: {line}");
+        assert!(count("sampled=") >= 20, "{scenario}: {line}");
+    }
 }
 
 /// The invariants would also hold if all repairs were refused.
 #[test]
 fn repairs_are_acknowledged_and_keep_the_invariants() {
-    let folder = tempfile::TempDir::new().unwrap();
-    let trace = folder.path().join("trace").display().to_string();
-    let output = simulate(&["run", "repairs", "--trace", &trace]);
-    assert!(output.status.success(), "{}", text(&output));
-    let trace = std::fs::read_to_string(trace).unwrap();
+    let trace = trace_of("repairs");
     let outcomes = Vec::from_iter(trace.lines().filter(|line| line.contains("was told of the repair")));
     let acknowledged = outcomes.iter().filter(|line| line.contains("Stands")).count();
     assert!(acknowledged > 40, "{acknowledged} of {}", outcomes.len());

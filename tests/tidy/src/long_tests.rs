@@ -52,8 +52,8 @@ pub(crate) const END_TO_END: &[&str] = &[
 pub(crate) const SIMULATOR: &[&str] = &[
     "regressions::regression_scenarios_pass",
     "scale::packages_and_validation_add_traffic_between_regions",
-    "seeds::a_post_without_a_status_opens_a_ref_once_the_last_member_is_upgraded",
     "seeds::after_a_partition_all_nodes_agree_on_where_each_change_is",
+    "seeds::conflicts_are_recorded_and_reported_once_the_last_member_is_upgraded",
     "seeds::the_same_seed_gives_an_identical_run_with_validation_queues",
 ];
 

@@ -30,7 +30,7 @@ fn edited(posts: &[Post]) -> Edited {
 fn shown(edited: &Edited, tombstone: Option<&str>) -> Shown {
     let stored = edited.posts.iter().filter_map(|(id, posts)| joined(id, &Vec::from_iter(posts))).collect();
     let history = fold::visible(stored, tombstone);
-    Shown { version: None, state: fold::state(&history), history, tombstone: tombstone.map(str::to_owned) }
+    Shown { state: fold::state(&history), history, tombstone: tombstone.map(str::to_owned), ..Shown::default() }
 }
 
 fn state_of(posts: &[Post]) -> State {

@@ -1,6 +1,4 @@
 //! Each deletion is a write of its own, and the latest one that is not undone applies (*Deleted*).
-//!
-//! Before its upgrade, a store keeps only an artifact's latest deletion. So less is known of the artifacts that such a store has deleted.
 
 use std::collections::BTreeSet;
 
@@ -20,12 +18,7 @@ pub(super) fn check(run: &Run, repairs: &Repairs, log: &Log, view: &View) -> Res
 
     let tombstone = shown.tombstone.as_ref();
     let applying = logged.iter().find(|deletion| deletion.undone.is_none()).map(|deletion| &deletion.stamp);
-    // The log does not say which old deletion applies again after an undo.
-    let may_be_unlisted = repairs.may_have_old_deletion(artifact)
-        && repairs.deletions_of(artifact).count() > logged.len()
-        && tombstone > applying
-        && tombstone < logged.first().map(|deletion| &deletion.stamp);
-    if tombstone != applying && !may_be_unlisted {
+    if tombstone != applying {
         return Err(format!("wrong deletion: n{node} has {artifact} deleted at {tombstone:?}, and logs {logged:?}"));
     }
     if tombstone.is_none()
@@ -36,13 +29,13 @@ pub(super) fn check(run: &Run, repairs: &Repairs, log: &Log, view: &View) -> Res
     Ok(())
 }
 
-/// The log has a deletion for each one that an upgraded store has acknowledged, and none that nobody has sent.
+/// The log has a deletion for each one that a store has acknowledged, and only such as were sent.
 fn check_authors(run: &Run, repairs: &Repairs, artifact: &str, logged: &[&Logged]) -> Result<(), String> {
     let sent = Vec::from_iter(repairs.deletions_of(artifact).map(|one| (Some(author_near(one.attempt.store.0)), one)));
     let authors = sent.iter().map(|(author, _)| author).chain(logged.iter().map(|deletion| &deletion.author));
     for author in BTreeSet::from_iter(authors) {
         let own = Vec::from_iter(sent.iter().filter(|(other, _)| other == author).map(|(_, deletion)| deletion));
-        let kept = own.iter().filter(|deletion| deletion.is_upgraded && run.is_kept(&deletion.attempt)).count();
+        let kept = own.iter().filter(|deletion| run.is_kept(&deletion.attempt)).count();
         let count = logged.iter().filter(|deletion| deletion.author == *author).count();
         if !(kept..=own.len()).contains(&count) {
             let most = own.len();
@@ -52,7 +45,7 @@ fn check_authors(run: &Run, repairs: &Repairs, artifact: &str, logged: &[&Logged
     Ok(())
 }
 
-/// An acknowledged deletion of any store is in the log, unless a later one has replaced it.
+/// The latest deletion in the log is not older than any that was acknowledged.
 fn check_times(run: &Run, repairs: &Repairs, artifact: &str, logged: &[&Logged]) -> Result<(), String> {
     for deletion in repairs.deletions_of(artifact).filter(|deletion| run.is_kept(&deletion.attempt)) {
         let is_recent = |latest: &&Logged| !are_clocks_right(run, repairs) || latest.accepted_at >= deletion.not_before;
@@ -76,8 +69,7 @@ fn purged_after_undo<'a>(run: &'a Run, repairs: &'a Repairs, log: &Log, undone: 
 
 /// Answers to deletions and to `undelete` that contradict the log of their node.
 pub(super) fn wrong_answers(run: &Run, repairs: &Repairs) -> Vec<String> {
-    let judged = repairs.decisions.iter().filter(|decision| !repairs.may_have_old_deletion(&decision.artifact));
-    let wrong = judged.filter(|decision| is_wrong(run, repairs, decision));
+    let wrong = repairs.decisions.iter().filter(|decision| is_wrong(run, repairs, decision));
     let message = |Decision { node, artifact, asked, log, decided, .. }: &Decision| {
         format!("wrong answer: n{node} has {decided:?} {artifact} at {}, with the log {log:?}", asked.to_text())
     };

@@ -27,7 +27,7 @@ pub(super) fn broken(run: &Run, repairs: &Repairs, log: &Log) -> Vec<String> {
     }
     let kept = log.values().filter(|write| is_overdue(repairs, log, write));
     let mut broken = Vec::from_iter(kept.map(|write| format!("never purged: the log still has {write:?}")));
-    for Past { artifact, time, state, .. } in repairs.pasts.iter().filter(|past| is_guessed(run, repairs, log, past)) {
+    for Past { artifact, time, state, .. } in repairs.pasts.iter().filter(|past| is_guessed(run, log, past)) {
         broken.push(format!("past guessed: {artifact} is {state:?} as of {time}, although it was purged later"));
     }
     for Quota { node, counted, live } in repairs.quotas.iter().filter(|quota| quota.counted != quota.live) {
@@ -49,7 +49,7 @@ fn is_overdue(repairs: &Repairs, log: &Log, write: &Logged) -> bool {
 }
 
 /// Whether a node shows a state from before a deletion that has lasted until its purge.
-fn is_guessed(run: &Run, repairs: &Repairs, log: &Log, past: &Past) -> bool {
+fn is_guessed(run: &Run, log: &Log, past: &Past) -> bool {
     let mut later = writes_of(log, &past.artifact);
     later.retain(|write| write.accepted_at > past.time);
     let has_lasted = |deletion: &&Logged| {
@@ -59,7 +59,7 @@ fn is_guessed(run: &Run, repairs: &Repairs, log: &Log, past: &Past) -> bool {
         let mut ends = later.iter().filter(|write| is_revival(write) || is_postponing(write));
         deletion.is_live_deletion() && ends.all(|write| time_in(&write.accepted_at) > due(run, deletion).end)
     };
-    past.state.is_some() && !repairs.may_have_old_deletion(&past.artifact) && later.iter().any(has_lasted)
+    past.state.is_some() && later.iter().any(has_lasted)
 }
 
 const fn has_live_status(write: &Logged) -> bool {

@@ -47,14 +47,10 @@ fn ending_with(writes: &[Logged]) -> Repairs {
     let attempts = vec![Try { stamp: Some("1/1".into()), ..tried(1, Outcome::Stands) }];
     let tombstone = writes.iter().filter(|write| write.is_live_deletion()).map(|write| write.stamp.clone()).max();
     let history = history_of(&Vec::from_iter(writes), tombstone.as_deref());
-    let shown = Shown { version: None, state: fold::state(&history), history, tombstone };
+    let shown = Shown { version: None, state: fold::state(&history), history, tombstone, lost: Vec::new() };
     let deleters = (1..=2).filter(|node| writes.iter().any(|write| write.author == Some(author_near(*node))));
-    let deletion = |node| Deletion {
-        artifact: ARTIFACT.into(),
-        not_before: "1".into(),
-        is_upgraded: true,
-        attempt: tried(node, Outcome::Stands),
-    };
+    let deletion =
+        |node| Deletion { artifact: ARTIFACT.into(), not_before: "1".into(), attempt: tried(node, Outcome::Stands) };
     Repairs {
         posts: [(id(), Posts { content: logged(&json!({})).content, attempts })].into(),
         deletions: deleters.map(deletion).collect(),
@@ -149,13 +145,11 @@ fn an_undo_that_covers_the_deletion_of_another_author_is_found() {
 }
 
 #[test]
-fn a_deletion_that_a_later_one_has_replaced_is_found_unless_its_store_was_not_upgraded() {
+fn a_deletion_that_a_later_one_has_replaced_is_found() {
     let [first, second] = [1, 2].map(|node| deletion(node, &json!({})));
     let mut repairs = ending_with(&[first, second.clone()]);
     repairs.logs.insert(1, log_of(&[second]));
     assert_finds(&right_run(), &repairs, &["deleted: Some(\"repairer-1\") has deleted"]);
-    repairs.deletions[0].is_upgraded = false;
-    assert_finds(&right_run(), &repairs, &[]);
 }
 
 /// A run in which n1 has given this answer at a second, with these writes in its log. A deletion is due at second 10.

@@ -23,7 +23,7 @@ fn lost_amendments(run: &Run, repairs: &Repairs, log: &Log) -> Vec<String> {
     for reading in lasting_readings(run, repairs) {
         for seen in reading.writes.iter().filter(|seen| seen.is_amended()) {
             let kind = match log.get(&seen.id) {
-                None if may_vanish(repairs, &seen.id) => continue,
+                None if may_vanish(&seen.id) => continue,
                 None => "deletion lost",
                 Some(last) if last.marked_at() < seen.marked_at() => "mark lost",
                 Some(last) if seen.erased.keys().any(|field| !last.erased.contains_key(field)) => "erasure lost",
@@ -37,15 +37,15 @@ fn lost_amendments(run: &Run, repairs: &Repairs, log: &Log) -> Vec<String> {
     broken.into_values().collect()
 }
 
-/// A transition can be purged, and an old deletion can be replaced by a later one.
-fn may_vanish(repairs: &Repairs, id: &WriteId) -> bool {
-    !id.is_deletion || repairs.may_have_old_deletion(&id.artifact)
+/// A transition can be purged, but a deletion stays.
+const fn may_vanish(id: &WriteId) -> bool {
+    !id.is_deletion
 }
 
 fn mark_without_command(repairs: &Repairs, write: &Logged) -> Option<String> {
     write.marked_at()?;
     let verb = if write.undone.is_some() { Verb::Undo } else { Verb::Redo };
-    let is_cause = |command: &Command| command.verb == verb && repairs.may_have_selected(command, write);
+    let is_cause = |command: &Command| command.verb == verb && command.may_have_selected(write);
     (!repairs.commands.iter().any(is_cause)).then(|| format!("no client has asked for the {verb:?} of {}", write.id))
 }
 
@@ -65,11 +65,11 @@ fn overruled(run: &Run, repairs: &Repairs, log: &Log, command: &Command) -> Vec<
     let mut broken = Vec::new();
     for id in &command.covered {
         let holds = match log.get(id) {
-            None => may_vanish(repairs, id),
+            None => may_vanish(id),
             Some(write) if write.undone.is_some() == is_undo => true,
             Some(write) => {
                 let is_opposite =
-                    |other: &&Command| wants_undone(other) == Some(!is_undo) && repairs.may_have_selected(other, write);
+                    |other: &&Command| wants_undone(other) == Some(!is_undo) && other.may_have_selected(write);
                 let mut opposites = repairs.commands.iter().filter(is_opposite);
                 let is_later = !are_clocks_right(run, repairs) || write.marked_at() >= Some(&command.not_before);
                 // A command that was still running may have been stamped earlier, and stored later.

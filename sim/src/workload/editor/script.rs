@@ -7,7 +7,7 @@ use rand::RngExt as _;
 use rand::rngs::StdRng;
 use serde_json::json;
 
-use crate::history::edits::{Content, ProducedRef, RefName};
+use crate::history::edits::{AUTHORS, Content, ProducedRef, RefName};
 use crate::history::git_log::true_time;
 use crate::history::listing::STATUSES;
 use crate::scenario::Workload;
@@ -57,8 +57,29 @@ pub(super) enum Action {
         precondition: Option<Precondition>,
         afterwards: Option<Draft>,
     },
+    /// Settles a conflict that the node lists, of any artifact. The draft gets its status from there.
+    Settle {
+        draft: Draft,
+        choice: Choice,
+    },
     /// Sends one of the run's queries, by its index modulo their number.
     List(usize),
+}
+
+/// The status with which a conflict is settled.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Choice {
+    Winning,
+    Lost,
+}
+
+/// The sender of an action's writes.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Sender {
+    /// `None` for the API token of all clients.
+    pub(super) author: Option<&'static str>,
+    /// Whether its posts have `by_person`.
+    pub(super) is_person: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -79,7 +100,7 @@ pub(super) struct Script<'a> {
 
 impl Script<'_> {
     pub(super) fn action(&mut self, workload: &Workload) -> Action {
-        match self.rng.random_range(0..22_u32) {
+        match self.rng.random_range(0..23_u32) {
             0..=2 if workload.retires > 0.0 => self.deletion(),
             3..=5 if workload.resolves > 0.0 => self.two_resolutions(),
             6..=8 => self.race(),
@@ -88,8 +109,15 @@ impl Script<'_> {
             12..=14 => Action::Post(self.without_status("a")),
             15 | 16 => self.repeats(),
             17 if workload.resolves > 0.0 => self.link(),
+            18 => Action::Settle { draft: self.draft("a"), choice: self.one_of(&[Choice::Winning, Choice::Lost]) },
             _ => Action::Post(self.with_status("a")),
         }
+    }
+
+    /// Half of all actions have the same author, so that it often meets its own posts, as a tool or as a person.
+    pub(super) fn sender(&mut self) -> Sender {
+        let author = self.rng.random_bool(0.5).then(|| self.one_of(&AUTHORS));
+        Sender { author, is_person: self.rng.random_bool(0.25) }
     }
 
     pub(super) fn two_contents(&mut self) -> Action {
@@ -210,7 +238,7 @@ impl Script<'_> {
         UnixNanos::new(0).after(Duration::from_secs(second)).to_text()
     }
 
-    fn one_of<Choice: Clone>(&mut self, choices: &[Choice]) -> Choice {
+    fn one_of<Item: Clone>(&mut self, choices: &[Item]) -> Item {
         choices[self.rng.random_range(0..choices.len())].clone()
     }
 }

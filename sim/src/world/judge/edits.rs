@@ -60,6 +60,7 @@ impl Judge {
             ..Shown::default()
         };
         if projection.status == 200 {
+            shown.lost = projection.body["lost"].as_array().cloned().unwrap_or_default();
             shown.state = Some(State::deserialize(&projection.body).context(projection.text)?);
             shown.history =
                 self.listed(node, &history_path).await?.iter().map(transition_of).collect::<Result<_, _>>()?;
@@ -83,7 +84,7 @@ fn transition_of(entry: &Value) -> anyhow::Result<Transition> {
     if entry["callback"] == true {
         content.status = None;
     }
-    // Only an upgraded store keeps the pending form of a ref that one post both opens and resolves.
+    // The editors record only the resolved form of a ref that one post both opens and resolves.
     if let [opened, resolved] = content.produced_refs.as_slice()
         && *opened == ProducedRef::pending(resolved.name.clone())
     {

@@ -1,18 +1,17 @@
-//! Waits until all stores have the newest format. Until then, nodes give ages and quotas as the previous release does.
+//! Waits until all stores have the newest format, which they must get once no member runs the previous release.
 
 use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
 
 use super::{Judge, PAUSE};
-use crate::host::Host;
 use crate::workload::now;
 
 /// Members refuse to remove a node for as long as it counts as connected.
 const UPGRADED_WITHIN: Duration = Duration::from_secs(90);
 
-/// The time for a store to notice that all members are upgraded, or to correct its ages after that.
-const UPGRADE_STEP: Duration = Duration::from_secs(2);
+/// The time for a store to notice that all members are upgraded.
+const NOTICED_WITHIN: Duration = Duration::from_secs(2);
 
 impl Judge {
     /// Returns whether all stores are upgraded, and the nodes are equal.
@@ -36,14 +35,10 @@ impl Judge {
     async fn upgrading(&self) {
         let begun = now();
         let mut has_removed = false;
-        loop {
-            match self.last_upgraded_at() {
-                Some(at) if now() >= at + UPGRADE_STEP => break,
-                None if now() >= begun + UPGRADE_STEP => {
-                    self.forget_lost_members().await;
-                    has_removed = true;
-                }
-                _ => {}
+        while !self.are_all_upgraded() {
+            if now() >= begun + NOTICED_WITHIN {
+                self.forget_lost_members().await;
+                has_removed = true;
             }
             sleep(PAUSE).await;
         }
@@ -52,10 +47,7 @@ impl Judge {
         }
     }
 
-    /// `None` if a store is not upgraded.
-    fn last_upgraded_at(&self) -> Option<Duration> {
-        let upgraded_at = |host: &Host| host.observed().upgraded_at(host.store());
-        let mut running = self.hosts.iter().filter(|host| !host.has_left());
-        running.try_fold(Duration::ZERO, |last, host| Some(last.max(upgraded_at(host)?)))
+    fn are_all_upgraded(&self) -> bool {
+        self.hosts.iter().all(|host| host.has_left() || host.observed().is_upgraded(host.store()))
     }
 }
