@@ -19,7 +19,7 @@ use crate::failure::Failure;
 use crate::options::Global;
 use crate::printer::{Notices, Printer};
 use crate::projections::{
-    delete, explain, export, history, import, list, mirror, post, read, set, track, undelete, watch, writes,
+    conflicts, delete, explain, export, history, import, list, mirror, post, read, set, track, undelete, watch, writes,
 };
 use crate::runtime::block_on;
 use crate::validation::{self, ValidationCommand};
@@ -171,6 +171,7 @@ pub(crate) async fn ask_artifacts(
         ArtifactsRequest::Cursor(cursor) => read::cursor(client, cursor, printer).await,
         ArtifactsRequest::Watch(arguments) => watch::watch(client, arguments, printer).await,
         ArtifactsRequest::Explain { artifact_id } => explain::explain(client, artifact_id, printer).await,
+        ArtifactsRequest::Conflicts(pages) => conflicts::conflicts(client, pages, printer).await,
         ArtifactsRequest::Delete(arguments) => delete::delete(client, arguments, printer).await,
         ArtifactsRequest::Undelete(arguments) => undelete::undelete(client, arguments, printer).await,
         ArtifactsRequest::Writes(command) => writes::run(client, command, printer).await,

@@ -2,6 +2,7 @@
 
 mod amendments;
 pub(crate) mod arguments;
+pub(crate) mod conflicts;
 pub(crate) mod delete;
 pub(crate) mod explain;
 pub(crate) mod export;

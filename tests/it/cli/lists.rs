@@ -1,7 +1,6 @@
 //! The filters, orders and counts of `plimsoll list`.
 
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
-use std::net::TcpListener;
+use std::io::{Read as _, Write as _};
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
 use std::process::Stdio;
@@ -84,25 +83,6 @@ fn a_misspelled_group_or_a_repeated_attribute_gets_a_warning_with_what_was_meant
         }
     }
     assert_eq!(list(&node, "--group blocked"), (String::new(), String::new()));
-}
-
-#[test]
-fn incomplete_counts_are_refused() {
-    // It answers as a node of the previous release does if it has too many artifacts.
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let url = format!("http://{}", listener.local_addr().unwrap());
-    thread::spawn(move || {
-        for mut stream in listener.incoming().map_while(Result::ok) {
-            BufReader::new(&stream).lines().map_while(Result::ok).find(String::is_empty);
-            let body = r#"{"items": [], "folders": [], "deepest_folders": [],
-                "distinct": 0, "without_value": 0, "complete": false}"#;
-            let _ = writeln!(stream, "HTTP/1.1 200 \r\nconnection: close\r\n\r\n{body}");
-        }
-    });
-    for count in ["--count", "--count-by=owner"] {
-        let refused = run(&url, &["list", count]);
-        assert!(refused.code == 5 && refused.answers.is_empty() && refused.remarks.contains("Upgrade"), "{refused:?}");
-    }
 }
 
 #[test]

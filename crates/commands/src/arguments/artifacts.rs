@@ -2,6 +2,7 @@
 
 use clap::Subcommand;
 
+use crate::options::PageArguments;
 use crate::projections::arguments::{CursorArguments, ImportArguments, PostArguments, UndeleteArguments};
 use crate::projections::delete::DeleteArguments;
 use crate::projections::export::ExportArguments;
@@ -59,21 +60,25 @@ Examples:
     /// was deleted. After a lost connection, the command resumes on any member without a gap, but may repeat a change.
     ///
     /// Any other filter, --state, --existing or a command makes it a job. A job runs the command, or else prints a line, when an artifact
-    /// enters the selection. It does not do so for a repeat of the status, or for a write that has lost or was undone. A command that
+    /// enters the selection. It does not do so for a repeat of the status, or for a write that is superseded or undone. A command that
     /// fails is retried for as long as the artifact is selected.
     ///
     /// The command gets the artifact as JSON on standard input, and the variables `PLIMSOLL_ARTIFACT_ID`, `PLIMSOLL_STATUS`,
     /// `PLIMSOLL_RUN_KEY` and `PLIMSOLL_FRESHNESS`. A crash can repeat a run, which then has the same key.
+    ///
+    /// With --conflicted, the job instead runs once for each lost decision of a selected artifact. The command then also gets
+    /// `PLIMSOLL_LOST_STATUS`, which is empty for a deletion, `PLIMSOLL_LOST_AUTHOR` and `PLIMSOLL_LOST_TRANSITION_ID`.
     #[command(after_help = "\
 Examples:
   $ plimsoll artifacts watch --prefix docs/decisions/
   $ plimsoll artifacts watch --status approved --prefix specs/ --state approved.state -- ./create-tickets.sh
-  $ plimsoll artifacts watch --group failed --state failed.state --once -- ./send-message.sh")]
+  $ plimsoll artifacts watch --group failed --state failed.state --once -- ./send-message.sh
+  $ plimsoll artifacts watch --conflicted --state conflicts.state -- ./tell-them.sh")]
     Watch(Box<WatchArguments>),
     /// Explain why an artifact has its status and refs
     ///
-    /// Shows the transition that decided the status, each attribute and each ref on this node, the conflicts that were resolved, and the members that
-    /// currently store a different version. For a deleted artifact, it shows who deleted it and when, and its last status.
+    /// Shows the transition that decided the status, each attribute and each ref on this node, the open and the settled conflicts, and the
+    /// members that currently store a different version. For a deleted artifact, it shows who deleted it and when, and its last status.
     #[command(after_help = "\
 Example:
   $ plimsoll artifacts explain spec-login-flow")]
@@ -82,6 +87,16 @@ Example:
         #[arg(value_name = "ARTIFACT_ID")]
         artifact_id: String,
     },
+    /// List the artifacts that have conflicts, including deleted ones
+    ///
+    /// Each line names the artifact's lost decisions, its refs that were resolved twice, and its transition ids that were used twice. Unlike
+    /// `list --conflicted`, it also shows an artifact whose deletion has won over a status. `plimsoll get` says how to settle a lost decision.
+    #[command(after_help = "\
+Example:
+  $ plimsoll artifacts conflicts
+  spec-login-flow  lost: approved by ann
+  spec-export      lost to a deletion: in_review by bob")]
+    Conflicts(PageArguments),
     /// Delete artifacts, by id or with the filters of `list`
     ///
     /// You can undo this with `plimsoll artifacts undelete` until the transitions are purged. A later transition also recreates the

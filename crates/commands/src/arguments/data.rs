@@ -103,6 +103,9 @@ Examples:
     ///
     /// The last command wins, on whichever node it ran. Setting the current status again does not reset its time. Each command is stored
     /// as one transition, even if it changes nothing.
+    ///
+    /// If two commands set different statuses without knowing of each other, as during a partition, the earlier one is reported as a lost
+    /// decision, even if both have used the same API token. The next command with a status settles that conflict.
     #[command(after_help = "\
 Examples:
   $ plimsoll set spec-login-flow 'In review' --title 'Log in with a passkey'
@@ -110,6 +113,8 @@ Examples:
   $ plimsoll set docs/adr/0002-queue-jobs --pull-request https://github.com/acme/web/pull/7")]
     Set(SetArguments),
     /// Show the status of an artifact, with its pull requests and issues
+    ///
+    /// If a decision was lost in a conflict, the command names it, and prints the commands that settle the conflict.
     #[command(after_help = "\
 Examples:
   $ plimsoll get spec-login-flow
@@ -134,13 +139,14 @@ Examples:
     /// List artifacts with their statuses and titles
     ///
     /// The columns are the status, the time it was set, the id and the title. A terminal gets a header and the first 100 rows. A pipe or a
-    /// file gets all rows, without a header. Counts always have a header.
+    /// file gets all rows, without a header. Counts always have a header. An artifact's lost decisions follow its title.
     #[command(after_help = "\
 Examples:
   $ plimsoll list --group 'in review' --sort since
   $ plimsoll list --status running --older-than 2h
   $ plimsoll list --group draft,review --attribute 'owner!=ann'
   $ plimsoll list --search queue
+  $ plimsoll list --conflicted
   $ plimsoll list --attribute owner=ann --show priority,labels
   $ plimsoll list --prefix docs/decisions/ --count
   $ plimsoll --output json list --all | jq -r .artifact_id")]

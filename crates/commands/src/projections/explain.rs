@@ -7,6 +7,7 @@ use plimsoll_client::wire::http::v1::{
 use plimsoll_client::wire::problem::Kind;
 use serde_json::{Value, json};
 
+use super::conflicts::{details, lost_to_deletion, settling_advice};
 use super::read::{attribute_text, logged_status};
 use super::retired::{self, Life, State, command_for, redo_advice, when_and_who};
 use crate::failure::Failure;
@@ -49,7 +50,9 @@ async fn print_deleted(client: &Client, life: &Life, printer: &mut Printer) -> R
         occurred_at: write.occurred_at,
         author: write.author,
     });
-    let value = json!({
+    let lost = lost_to_deletion(client, &last.artifact_id).await;
+    let lost = lost.map_err(Failure::request(format!("explain {:?}", last.artifact_id)))?;
+    let mut value = json!({
         "retirement": retirement,
         "last": {
             "status": last.status,
@@ -61,6 +64,9 @@ async fn print_deleted(client: &Client, life: &Life, printer: &mut Printer) -> R
             "removed_refs": last.removed_refs,
         },
     });
+    if !lost.is_empty() {
+        value["lost"] = json!(lost);
+    }
     printer.answer(&value, || {
         let mut lines = deletion_lines(retirement);
         lines.extend(earlier.iter().map(|deletion| format!("          and {}", when_and_who(deletion))));
@@ -70,6 +76,7 @@ async fn print_deleted(client: &Client, life: &Life, printer: &mut Printer) -> R
             counted(last.produced_refs.len() as u64, "ref")
         )]);
         lines.extend(status_by.iter().map(|by| format!("          from {}", who(by))));
+        lines.extend(lost.iter().map(|decision| format!("lost      {}", details(decision))));
         let undelete = command_for("artifacts undelete", &last.artifact_id);
         lines.extend([String::new(), format!("Bring it back: {undelete}")]);
         lines
@@ -99,6 +106,8 @@ fn text(explanation: &Explanation, since: Option<&str>, conflicts: &Conflicts) -
         format!("          from {}, the transition that happened last", who(&explanation.status_by)),
     ];
     lines.extend(since.map(|since| format!("since     {since}")));
+    lines.extend(explanation.lost.iter().map(|decision| format!("lost      {}", details(decision))));
+    lines.extend(explanation.settled.iter().map(|decision| format!("lost      {}  (settled)", details(decision))));
     let Explanation { title, title_by, url, url_by, .. } = explanation;
     for (name, value, by) in [("title", title, title_by), ("link", url, url_by)] {
         if let (Some(value), Some(by)) = (value, by) {
@@ -122,6 +131,10 @@ fn text(explanation: &Explanation, since: Option<&str>, conflicts: &Conflicts) -
         lines.push(String::new());
         lines.push("members".to_owned());
         lines.extend(explanation.members.iter().map(|member| format!("  {}", member_line(member))));
+    }
+    if !explanation.lost.is_empty() {
+        lines.push(String::new());
+        lines.extend(settling_advice(&explanation.artifact_id, &explanation.status, &explanation.lost));
     }
     lines.into_iter().collect()
 }
@@ -179,7 +192,7 @@ fn member_line(member: &MemberToken) -> String {
     let state = match (member.same, &member.committed_version) {
         (None, _) => "no response".to_owned(),
         (Some(true), _) => "the same version".to_owned(),
-        (Some(false), Some(token)) => format!("another version: {token}"),
+        (Some(false), Some(version)) => format!("another version: {version}"),
         (Some(false), None) => "does not have the artifact".to_owned(),
     };
     format!("{} in {}: {state}", member.node_id, member.region)
@@ -215,6 +228,8 @@ mod tests {
             committed_version: "v".to_owned(),
             status: "approved".to_owned(),
             status_by: said("t-2"),
+            lost: Vec::new(),
+            settled: Vec::new(),
             title: Some("Queues".to_owned()),
             title_by: Some(said("t-3")),
             url: None,
@@ -239,7 +254,7 @@ mod tests {
             lost: resolved(6),
             lost_by: said("t-1"),
         };
-        let text = text(&explanation, None, &Conflicts { items: vec![lost] }).to_string();
+        let text = text(&explanation, None, &Conflicts { items: vec![lost], lost: Vec::new() }).to_string();
         for part in [
             "status    approved\n          from t-2 at stamp-t-2",
             "title     Queues\n          from t-3",

@@ -31,7 +31,7 @@ pub(crate) struct FilterArguments {
     newer_than: Option<Age>,
 }
 
-/// The filters by prefix, status, group and attribute. Only a write can change whether an artifact matches them.
+/// The filters by prefix, status, group, attribute and conflict. Only a write can change whether an artifact matches them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Args)]
 pub(crate) struct FieldFilters {
     /// Only artifacts whose id begins with exactly this text, such as `docs/decisions/`.
@@ -63,6 +63,9 @@ pub(crate) struct FieldFilters {
     /// Only artifacts that have no value for this attribute. You can repeat the option.
     #[arg(long, value_name = "NAME", value_parser = AttributeName::parse)]
     without_attribute: Vec<AttributeName>,
+    /// Only artifacts with a lost decision that is not settled yet.
+    #[arg(long)]
+    conflicted: bool,
     /// Give commas and != no special meaning, and apply a filter even if it looks like a mistake, such as owner=Bob where artifacts have
     /// bob.
     #[arg(long)]
@@ -115,6 +118,7 @@ impl FieldFilters {
             conditions.push(ListCondition::ExceptAttribute(name, value));
         }
         conditions.extend(self.without_attribute.iter().map(|name| ListCondition::WithoutAttribute(name.to_string())));
+        conditions.extend(self.conflicted.then_some(ListCondition::Conflicted(true)));
         query
     }
 

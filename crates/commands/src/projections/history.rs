@@ -13,6 +13,7 @@ use plimsoll_ledger_domain::whereabouts::PullRequestName;
 
 use super::amendments::amendment_notes;
 use super::arguments::HistoryArguments;
+use super::conflicts::LOST_MARK;
 use super::read::attribute_text;
 use super::retired::{self, PAGE_ITEMS, when_and_who};
 use super::staleness;
@@ -112,8 +113,8 @@ async fn print_changes(
     }
 }
 
-/// Each line with the id of its transition. An undone transition takes no part in what the others have changed. An amended one has a line
-/// even if it changes nothing.
+/// Each line with the id of its transition. An undone transition takes no part in what the others have changed. An amended one and a lost
+/// decision have a line even if they change nothing.
 fn lines<'a>(entries: &'a [HistoryEntry], older: &'a [HistoryEntry]) -> Vec<(&'a str, String)> {
     let is_live = |entry: &&HistoryEntry| entry.amendments.undone.is_none();
     let mut found = changes(entries.iter().filter(is_live), older.iter().filter(is_live));
@@ -121,10 +122,17 @@ fn lines<'a>(entries: &'a [HistoryEntry], older: &'a [HistoryEntry]) -> Vec<(&'a
     let mut notes = BTreeMap::new();
     for entry in entries {
         let is_amended = entry.amendments.undone.is_some() || !entry.amendments.erased.is_empty();
-        if is_amended && !shown.contains(entry.transition_id.as_str()) {
+        if (is_amended || entry.lost) && !shown.contains(entry.transition_id.as_str()) {
             found.push(Change::from(entry));
         }
-        notes.insert(entry.transition_id.as_str(), amendment_notes(&entry.amendments));
+        if entry.lost
+            && let Some(change) = found.iter_mut().find(|change| change.id == entry.transition_id)
+        {
+            // It may have repeated the status before it.
+            change.status = Some(&entry.status);
+        }
+        let mark = if entry.lost { LOST_MARK } else { "" };
+        notes.insert(entry.transition_id.as_str(), mark.to_owned() + &amendment_notes(&entry.amendments));
     }
     found.sort_by_key(|change| Reverse(change.happened_at));
     found.iter().map(|change| (change.id, line(change) + &late_note(change) + &notes[change.id])).collect()

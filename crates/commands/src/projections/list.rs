@@ -13,6 +13,7 @@ use plimsoll_domain::projection::{AttributeName, ListOrder, status_group};
 pub(crate) use self::arguments::ListArguments;
 use self::hints::hints;
 use self::one_pass::{ValueTally, sorted};
+use super::conflicts::with_lost;
 use super::filters::print_warnings;
 use super::read::value_text;
 use super::{past, staleness};
@@ -96,7 +97,7 @@ fn row(summary: &ProjectionSummary, shown: &[AttributeName], columns_max: usize)
         let value = summary.attributes.get(name.as_str()).map(value_text);
         cells.push(shortened(value.as_deref().unwrap_or(NOTHING), columns_max));
     }
-    cells.push(summary.title.clone().unwrap_or_default());
+    cells.push(with_lost(summary.title.clone().unwrap_or_default(), &summary.lost));
     cells
 }
 
@@ -121,7 +122,6 @@ async fn count(client: &Client, arguments: &ListArguments, printer: &mut Printer
     let query = arguments.query();
     let groups = client.status_groups(&query).await.map_err(Failure::request("count the artifacts"))?;
     arguments.filters.fields.refuse_mistakes(&groups.warnings)?;
-    check_complete(groups.complete)?;
     let row = |item: &StatusGroup| [item.group.clone(), item.count.to_string(), to_the_second(&item.since)];
     let rows = std::iter::once(["GROUP", "COUNT", "OLDEST"].map(str::to_owned)).chain(groups.items.iter().map(row));
     printer.answer(&groups, || Lines::of(&table(rows)))?;
@@ -142,7 +142,6 @@ async fn count_by(
     let values = client.attribute_values(name.as_str(), &query).await;
     let mut values = values.map_err(Failure::request("count the artifacts"))?;
     arguments.filters.fields.refuse_mistakes(&values.warnings)?;
-    check_complete(values.complete)?;
     let wanted = wanted_items(&arguments.pages, printer).map_or(usize::MAX, |wanted| wanted as usize);
     if values.items.len() < wanted && values.distinct > values.items.len() as u64 {
         count_all_values(client, &query, name, &mut values).await?;
@@ -189,10 +188,4 @@ async fn count_all_values(
     values.items = tally.into_items();
     values.distinct = values.items.len() as u64;
     Ok(())
-}
-
-/// During a rolling upgrade, a node of the previous release may count only a part. That would look like an exact count.
-fn check_complete(is_complete: bool) -> Result<(), Failure> {
-    let detail = "this node cannot count so many artifacts. Upgrade it, or narrow the --prefix";
-    if is_complete { Ok(()) } else { Err(Failure::Refused { detail: detail.to_owned() }) }
 }

@@ -24,7 +24,7 @@ pub(crate) async fn post(client: &Client, arguments: &PostArguments, printer: &m
         .with_context(|| format!("cannot read {}", arguments.file.display()))?;
     let transition = parse(&text).map_err(Failure::Input)?;
     let precondition = match &arguments.if_match {
-        Some(token) => Precondition::Token(token.clone()),
+        Some(version) => Precondition::Token(version.clone()),
         None if arguments.if_not_projected => Precondition::NotProjected,
         None => Precondition::Always,
     };
@@ -69,11 +69,6 @@ pub(super) fn command_to_retire(ids: &[&String]) -> String {
     let end_of_options = if ids.iter().any(|id| id.starts_with('-')) { "-- " } else { "" };
     let words: Vec<String> = ids.iter().map(|id| shell_word(id)).collect();
     format!("plimsoll artifacts delete {end_of_options}{}", words.join(" "))
-}
-
-/// Whether a node has refused to open a ref without a status, because it or another member is not upgraded yet.
-pub(super) fn needs_status(problem: &Problem) -> bool {
-    problem.known_kind() == Some(Kind::UpgradeNeeded) || problem.field.as_deref() == Some("status")
 }
 
 /// Reads a transition; what is no transition is refused as the node would.

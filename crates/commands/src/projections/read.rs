@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::arguments::CursorArguments;
 use super::times::exact_text;
-use super::{past, retired, staleness};
+use super::{conflicts, past, retired, staleness};
 use crate::failure::Failure;
 use crate::printer::table::to_the_second;
 use crate::printer::{Format, Lines, Printer};
@@ -132,7 +132,9 @@ fn projection_text(projection: &Projection, author: Option<&String>, as_of: Opti
     let attributes =
         projection.attributes.iter().map(|(name, value)| format!("attribute   {}", attribute_text(name, value)));
     let refs = projection.produced_refs.iter().map(|produced| ref_line(produced, &projection.removed_refs));
-    fields.chain(attributes).chain(refs).collect()
+    let lost = projection.lost.iter().map(|decision| format!("lost        {}", conflicts::details(decision)));
+    let advice = conflicts::settling_advice(&projection.artifact_id, &projection.status, &projection.lost);
+    fields.chain(attributes).chain(refs).chain(lost).chain(advice).collect()
 }
 
 fn ref_line(produced: &ProducedRef, removed: &[RefName]) -> String {

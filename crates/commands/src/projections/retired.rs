@@ -6,6 +6,7 @@ use plimsoll_client::wire::http::v1::{LoggedWrite, Projection, Retirement, Write
 use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{Client, Error, HistoryQuery, PageQuery, UnixNanos, WriteOrder};
 
+use super::conflicts::{lost_to_deletion, names};
 use crate::failure::Failure;
 use crate::printer::table::to_the_second;
 use crate::printer::{shell_argument, shell_option};
@@ -108,7 +109,14 @@ async fn why_absent(client: &Client, artifact_id: &str) -> Option<String> {
     let Some(deletion) = deletion else {
         return redo_advice(client, artifact_id).await.map(|advice| format!("Its statuses were undone. {advice}"));
     };
-    Some(if latest_undone(client, artifact_id, HistoryQuery::default()).await.is_some() {
+    let lost = lost_to_deletion(client, artifact_id).await.unwrap_or_default();
+    Some(if !lost.is_empty() {
+        format!(
+            "It was deleted {deletion}, without knowledge of a decision that is now lost: {}. To bring it back, run: {}",
+            names(&lost),
+            command_for("artifacts undelete", artifact_id)
+        )
+    } else if latest_undone(client, artifact_id, HistoryQuery::default()).await.is_some() {
         format!(
             "It was deleted {deletion}, and its later statuses were undone. See: plimsoll artifacts log {}",
             shell_option("artifact", artifact_id)

@@ -1,7 +1,7 @@
 //! `plimsoll set`: posts a transition without JSON.
 //!
 //! It posts every value that the user has given, even if the artifact already has it. So the latest command wins in every region. And if
-//! two authors have set the same status, it stays when one of them is undone.
+//! two authors have set the same status, it stays when one of them is undone. A repeat of the status also settles a conflict.
 
 mod pull_request;
 
@@ -10,10 +10,9 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use clap::Args;
-use plimsoll_client::wire::http::v1::{Accepted, Attributes, NewTransition, Projection};
+use plimsoll_client::wire::http::v1::{Attributes, LostDecision, NewTransition, Projection};
 use plimsoll_client::wire::problem::Kind;
-use plimsoll_client::{Client, CursorQuery, Error, PostOptions, UnixNanos};
-use plimsoll_domain::command_ids::SET_REPEAT_PREFIX;
+use plimsoll_client::{Client, CursorQuery, PostOptions, UnixNanos};
 use plimsoll_domain::id::{DocumentUrl, Status, Title};
 use plimsoll_domain::projection::{AttributeFilter, AttributeName};
 use plimsoll_node::platform::system_time;
@@ -22,11 +21,11 @@ use serde_json::{Value, json};
 use self::pull_request::PullRequest;
 use super::retired::{self, command_for};
 use super::times::day_or_time;
-use super::{post, staleness};
+use super::{conflicts, post, staleness};
 use crate::failure::Failure;
 use crate::options::AckArguments;
-use crate::printer::Printer;
 use crate::printer::table::to_the_second;
+use crate::printer::{Lines, Printer};
 
 /// How long `--remove-pull-request` waits for the link to arrive, in case another node has only just accepted it.
 const LINK_WAIT: Duration = Duration::from_secs(1);
@@ -70,25 +69,27 @@ pub(crate) struct SetArguments {
 pub(crate) async fn set(client: &Client, arguments: &SetArguments, printer: &mut Printer) -> Result<(), Failure> {
     arguments.check_no_contradiction()?;
     let (client, id) = (&client.with_ack(arguments.replication.ack), &arguments.artifact_id);
-    let stored = staleness::with_warning(client, printer, async |client, _| read(client, arguments).await).await?;
+    let Before { stored, lost } =
+        staleness::with_warning(client, printer, async |client, _| read(client, arguments).await).await?;
     arguments.check_linked(stored.as_ref())?;
     let transition = arguments.transition(stored.as_ref())?;
-    let mut posted = post(client, &transition).await;
-    if let Some(stored) = &stored
-        && posted.as_ref().is_err_and(|error| error.problem().is_some_and(post::needs_status))
-    {
-        posted = link_with_status(client, transition, stored).await;
-    }
-    let accepted = posted.map_err(Failure::request(format!("set {id:?}")))?;
+    let posted = client.post(&transition, &PostOptions::default()).await;
+    let posted = posted.map_err(Failure::request(format!("set {id:?}")))?;
     // Each run has a new id. So this happens only if the client has retried the post, and somebody has undone it in between.
-    if accepted.undone {
-        post::remark_undone(&accepted, printer)?;
+    if posted.body().undone {
+        post::remark_undone(posted.body(), printer)?;
     }
-    print_result(client, arguments, printer).await
+    print_result(client, arguments, lost, printer).await
 }
 
-/// The artifact before the post, unless it is new.
-async fn read(client: &Client, arguments: &SetArguments) -> Result<Option<Projection>, Failure> {
+/// The artifact before the post.
+struct Before {
+    /// `None` if it is new or deleted.
+    stored: Option<Projection>,
+    lost: Vec<LostDecision>,
+}
+
+async fn read(client: &Client, arguments: &SetArguments) -> Result<Before, Failure> {
     let id = &arguments.artifact_id;
     let mut stored = client.projection(id).await;
     if let Ok(projection) = &stored
@@ -100,35 +101,26 @@ async fn read(client: &Client, arguments: &SetArguments) -> Result<Option<Projec
         }
     }
     match stored {
-        Ok(projection) => Ok(Some(projection)),
+        Ok(projection) => Ok(Before { lost: projection.lost.clone(), stored: Some(projection) }),
         Err(error) if error.kind() != Some(Kind::NotProjected) => Err(Failure::request(format!("set {id:?}"))(error)),
-        Err(_) if arguments.status.is_some() => Ok(None),
-        Err(error) => Err(retired::failure(client, id, format!("change {id:?} without a STATUS"), error).await),
+        Err(error) if arguments.status.is_none() => {
+            Err(retired::failure(client, id, format!("change {id:?} without a STATUS"), error).await)
+        }
+        Err(error) if error.retired_version().is_some() => {
+            let lost =
+                conflicts::lost_to_deletion(client, id).await.map_err(Failure::request(format!("set {id:?}")))?;
+            Ok(Before { stored: None, lost })
+        }
+        Err(_) => Ok(Before { stored: None, lost: Vec::new() }),
     }
 }
 
-async fn post(client: &Client, transition: &NewTransition) -> Result<Accepted, Error> {
-    Ok(client.post(transition, &PostOptions::default()).await?.body().clone())
-}
-
-/// A node that is not upgraded yet refuses a new ref without a status. So this posts the ref with the artifact's present status, dated one
-/// nanosecond before that status was set, so that it cannot replace a newer one.
-async fn link_with_status(
+async fn print_result(
     client: &Client,
-    mut transition: NewTransition,
-    stored: &Projection,
-) -> Result<Accepted, Error> {
-    let refs = std::mem::take(&mut transition.produced_refs);
-    if transition.has_values() {
-        post(client, &transition).await?;
-    }
-    let status_at = UnixNanos::from_rfc3339(stored.occurred_at.as_ref().unwrap_or(&stored.since)).unwrap_or_default();
-    let id = format!("{SET_REPEAT_PREFIX}{}", transition.transition_id);
-    let link = NewTransition::new(&stored.artifact_id, id, &stored.status).with_refs(refs);
-    post(client, &link.occurred_at(status_at.before(Duration::from_nanos(1)).to_text())).await
-}
-
-async fn print_result(client: &Client, arguments: &SetArguments, printer: &mut Printer) -> Result<(), Failure> {
+    arguments: &SetArguments,
+    lost_before: Vec<LostDecision>,
+    printer: &mut Printer,
+) -> Result<(), Failure> {
     let id = &arguments.artifact_id;
     let after = match client.projection(id).await {
         Ok(projection) => projection,
@@ -136,7 +128,19 @@ async fn print_result(client: &Client, arguments: &SetArguments, printer: &mut P
     };
     let mut value = json!(after);
     value["posted"] = 1.into();
-    printer.answer(&value, || format!("{id}: {} since {}", after.status, to_the_second(&after.since)))?;
+    let is_settled = |decision: &LostDecision| arguments.status.is_some() && !after.lost.contains(decision);
+    let settled = Vec::from_iter(lost_before.into_iter().filter(is_settled));
+    if !settled.is_empty() {
+        value["settled"] = json!(settled);
+    }
+    printer.answer(&value, || {
+        let line = format!("{id}: {} since {}", after.status, to_the_second(&after.since));
+        let mut lines = Lines::from(conflicts::with_lost(line, &after.lost));
+        lines.extend(
+            (!settled.is_empty()).then(|| format!("This settles the conflict with {}.", conflicts::names(&settled))),
+        );
+        lines
+    })?;
     if !arguments.are_shown_by(&after) {
         printer.flush()?;
         printer.remark(format!(
@@ -155,7 +159,8 @@ fn draw_id() -> Result<String, Failure> {
 
 impl SetArguments {
     fn transition(&self, stored: Option<&Projection>) -> Result<NewTransition, Failure> {
-        let mut post = NewTransition::without_status(&self.artifact_id, draw_id()?);
+        // People often share an API token, and would otherwise count as one tool, which has no conflict with itself.
+        let mut post = NewTransition::without_status(&self.artifact_id, draw_id()?).by_person();
         post.status = self.status.as_ref().map(ToString::to_string);
         post.title = self.title.as_ref().map(ToString::to_string);
         post.url = self.link.as_ref().map(ToString::to_string);

@@ -4,6 +4,7 @@ mod command;
 mod entry;
 mod follower;
 mod job;
+mod lost;
 mod selection;
 mod state;
 mod worker;
@@ -23,6 +24,7 @@ use self::follower::Follower;
 use self::job::Job;
 use self::selection::Selection;
 use self::worker::Worker;
+use super::conflicts::with_lost;
 use super::filters::FieldFilters;
 use super::read::attribute_text;
 use super::staleness::FeedWarnings;
@@ -132,7 +134,7 @@ async fn print_changes(
             Ok(event) => {
                 last_trouble.clear();
                 let change = &event.change;
-                let value = json!({
+                let mut value = json!({
                     "position": event.position,
                     "artifact_id": change.artifact_id,
                     "committed_version": change.committed_version,
@@ -143,11 +145,14 @@ async fn print_changes(
                     "attributes": change.attributes,
                     "retired_version": change.retired_version,
                 });
+                if !change.lost.is_empty() {
+                    value["lost"] = json!(change.lost);
+                }
                 printer.answer(&value, || {
                     // Scripts match this word, which the help promises.
-                    let token = change.committed_version.as_deref().unwrap_or("retired");
-                    let start = format!("{}  {}  {token}", event.position, change.artifact_id);
-                    artifact_line(start, change.status.as_ref(), &change.attributes)
+                    let version = change.committed_version.as_deref().unwrap_or("retired");
+                    let start = format!("{}  {}  {version}", event.position, change.artifact_id);
+                    with_lost(artifact_line(start, change.status.as_ref(), &change.attributes), &change.lost)
                 })?;
                 // The reader of a pipe needs the change at once.
                 printer.flush()?;

@@ -17,7 +17,7 @@ pub(crate) struct ListArguments {
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = |text: &str| AttributeName::parse(text.trim()))]
     pub(super) show: Vec<AttributeName>,
     /// Show the state at this time: RFC 3339, a day (its start in UTC), or a duration ago, such as 7d.
-    #[arg(long, value_name = "TIME", value_parser = past_time)]
+    #[arg(long, value_name = "TIME", value_parser = past_time, conflicts_with = "conflicted")]
     pub(super) as_of: Option<UnixNanos>,
     /// The sort order: id, since (the oldest status first), title, status, or attribute:NAME (the lowest value first). A minus sign before it
     /// reverses the order, as in -since.

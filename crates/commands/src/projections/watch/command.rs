@@ -9,7 +9,7 @@ use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
-use plimsoll_client::wire::http::v1::Projection;
+use plimsoll_client::wire::http::v1::{LostDecision, Projection};
 use rustix::fs::{Access, access};
 use rustix::process::{Pid, Signal, kill_process_group};
 use serde::Serialize;
@@ -34,6 +34,9 @@ const KILL_GROUPS: &str = r#"[ -z "$line" ] || kill -s KILL -- "-$line"; kill -s
 pub(super) struct Run {
     #[serde(flatten)]
     pub(super) artifact: Projection,
+    /// With `--conflicted`, the one that this run is for.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) lost_decision: Option<LostDecision>,
     pub(super) run_key: String,
     pub(super) freshness: String,
 }
@@ -126,13 +129,22 @@ impl<'a> Command<'a> {
         }
     }
 
-    fn spawn(&self, Run { artifact, run_key, freshness }: &Run, group: Option<Pid>) -> io::Result<Child> {
+    fn spawn(&self, run: &Run, group: Option<Pid>) -> io::Result<Child> {
+        let Run { artifact, lost_decision, run_key, freshness } = run;
+        let of_lost_decision = lost_decision.iter().flat_map(|decision| {
+            [
+                ("PLIMSOLL_LOST_STATUS", &decision.status),
+                ("PLIMSOLL_LOST_AUTHOR", &decision.author),
+                ("PLIMSOLL_LOST_TRANSITION_ID", &decision.transition_id),
+            ]
+        });
         tokio::process::Command::new(self.program)
             .args(self.arguments)
             .env("PLIMSOLL_ARTIFACT_ID", &artifact.artifact_id)
             .env("PLIMSOLL_STATUS", &artifact.status)
             .env("PLIMSOLL_RUN_KEY", run_key)
             .env("PLIMSOLL_FRESHNESS", freshness)
+            .envs(of_lost_decision.map(|(name, value)| (name, value.as_deref().unwrap_or_default())))
             .stdin(Stdio::piped())
             .process_group(group.map_or(0, Pid::as_raw_pid))
             .kill_on_drop(true)

@@ -13,11 +13,13 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use super::entry::{NEVER, transition_digest};
 use super::job::Job;
+use super::lost::DecisionKey;
 use super::state::{Owner, Sighting};
 use super::{WatchArguments, announce_position};
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::printer::counted;
+use crate::printer::pagination::all_items;
 use crate::projections::filters::warning_text;
 use crate::projections::staleness::{FeedWarnings, has_gap};
 
@@ -135,13 +137,30 @@ impl<'a> Follower<'a> {
         log.next_page().await.map_err(Failure::request("read the log of writes, which a job needs"))?;
         let started_at = if self.arguments.existing { NEVER } else { now };
         let owner = Owner { tenant, selection: self.job.selection.name(), started_at };
-        self.job.state.borrow_mut().set_owner(&owner)?;
+        let is_skipping = self.job.selection.is_conflicted && !self.arguments.existing;
+        let skipped = if is_skipping { self.lost_decisions().await? } else { Vec::new() };
+        self.job.state.borrow_mut().set_owner(&owner, &skipped)?;
         Ok(owner)
+    }
+
+    /// Those of the selected artifacts, each with its artifact's id.
+    async fn lost_decisions(&self) -> Result<Vec<(String, DecisionKey)>, Failure> {
+        let fetch = async |page: &PageQuery| {
+            self.client.list(&self.job.selection.query, page).await.map(|page| (page.items, page.next))
+        };
+        let artifacts =
+            all_items(Some(ARTIFACTS_AT_ONCE), fetch).await.map_err(Failure::request("list the artifacts"))?;
+        let keys = artifacts.iter().flat_map(|artifact| {
+            artifact.lost.iter().map(|decision| (artifact.artifact_id.clone(), DecisionKey::of(decision)))
+        });
+        Ok(keys.collect())
     }
 
     async fn list(&mut self, reader: &Client, started_at: UnixNanos) -> Result<(), Failure> {
         let mut query = PageQuery { limit: Some(ARTIFACTS_AT_ONCE), page: None };
         let mut count = 0;
+        // The time of a version does not say whether its lost decisions are reported.
+        let seen_until = if self.job.selection.is_conflicted { NEVER } else { started_at };
         loop {
             let page = reader.list(&self.job.selection.query, &query).await;
             let page = page.map_err(Failure::request("list the artifacts"))?;
@@ -150,7 +169,7 @@ impl<'a> Follower<'a> {
                 Ok((Sighting { artifact_id: item.artifact_id, selected_at }, transition_digest(&item.transition_id)))
             };
             let listed = page.items.into_iter().map(listed).collect::<Result<Vec<_>, Failure>>()?;
-            self.job.state.borrow_mut().add_listed(&listed, started_at)?;
+            self.job.state.borrow_mut().add_listed(&listed, seen_until)?;
             count += listed.len() as u64;
             query.page = page.next;
             if query.page.is_none() {
@@ -185,9 +204,9 @@ impl<'a> Follower<'a> {
 
     fn sighting(
         &self,
-        Change { artifact_id, committed_version, status, attributes, .. }: Change,
+        Change { artifact_id, committed_version, status, attributes, lost, .. }: Change,
     ) -> Result<Sighting, Failure> {
-        let is_selected = status.is_some_and(|status| self.job.selection.contains(&status, &attributes));
+        let is_selected = status.is_some_and(|status| self.job.selection.contains(&status, &attributes, &lost));
         let version = committed_version.filter(|_| is_selected);
         Ok(Sighting { artifact_id, selected_at: version.as_deref().map(version_time).transpose()? })
     }

@@ -3,6 +3,8 @@
 //! Like a controller of Kubernetes, it has two halves and a queue between them. [`super::follower`] reads the change feed, and only queues the
 //! artifacts that have changed. [`super::worker`] reads the present state of each, and acts if [`super::entry`] says that it has entered.
 //! So a slow command never holds up the feed, and an event that is old by the time of its turn causes nothing.
+//!
+//! With `--conflicted`, the worker asks [`super::lost`] instead.
 
 use std::cell::RefCell;
 use std::path::Path;

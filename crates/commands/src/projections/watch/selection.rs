@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use plimsoll_client::wire::http::v1::Attributes;
+use plimsoll_client::wire::http::v1::{Attributes, LostDecision};
 use plimsoll_client::{ListCondition, ListQuery};
 use plimsoll_domain::id::Status;
 use plimsoll_domain::projection::{AttributeFilter, AttributeName, AttributeValue, Conditions, GroupFilter};
@@ -14,6 +14,8 @@ use crate::printer::shell_option;
 /// The filters of a job. Each condition is about one field, so a write shows by itself whether it keeps its artifact out of the selection.
 pub(super) struct Selection {
     pub(super) query: ListQuery,
+    /// Whether it has only artifacts with lost decisions.
+    pub(super) is_conflicted: bool,
     for_status: Conditions,
     for_attributes: BTreeMap<String, Conditions>,
     /// The filters as options, in one order and one spelling.
@@ -24,6 +26,7 @@ impl Selection {
     pub(super) fn new(query: ListQuery) -> Result<Self, Failure> {
         let mut selection = Self {
             query: query.clone(),
+            is_conflicted: false,
             for_status: Conditions::NONE,
             for_attributes: BTreeMap::new(),
             options: BTreeSet::new(),
@@ -59,8 +62,10 @@ impl Selection {
     }
 
     /// Whether an artifact under the prefix is selected.
-    pub(super) fn contains(&self, status: &str, attributes: &Attributes) -> bool {
-        self.allows_status(status) && self.attribute_names().all(|name| self.allows_value(name, attributes.get(name)))
+    pub(super) fn contains(&self, status: &str, attributes: &Attributes, lost: &[LostDecision]) -> bool {
+        (!self.is_conflicted || !lost.is_empty())
+            && self.allows_status(status)
+            && self.attribute_names().all(|name| self.allows_value(name, attributes.get(name)))
     }
 
     pub(super) fn attribute_names(&self) -> impl Iterator<Item = &str> {
@@ -104,6 +109,11 @@ impl Selection {
             ListCondition::WithoutAttribute(name) => {
                 self.of_attribute(name).without_attributes.push(AttributeName::parse(name).map_err(invalid)?);
                 ("without-attribute", name.clone())
+            }
+            ListCondition::Conflicted(true) => {
+                self.is_conflicted = true;
+                self.options.insert("--conflicted".to_owned());
+                return Ok(());
             }
             other => return Err(Failure::Config { detail: format!("a job cannot select by {other:?}") }),
         };
@@ -161,8 +171,9 @@ pub(super) mod tests {
             ("--attribute team!=web", true),
             ("--without-attribute blocks", true),
             ("--without-attribute owner", false),
+            ("--conflicted", false),
         ] {
-            assert_eq!(selection(options).contains("Approved (May 1)", &attributes), expected, "{options}");
+            assert_eq!(selection(options).contains("Approved (May 1)", &attributes, &[]), expected, "{options}");
         }
     }
 

@@ -12,6 +12,7 @@ use plimsoll_client::UnixNanos;
 use rusqlite::{Connection, ErrorCode, OptionalExtension as _, Row, Transaction, TransactionBehavior, params};
 
 use super::entry::{Memory, NEVER};
+use super::lost::DecisionKey;
 use crate::failure::Failure;
 
 /// Marks a SQLite file as the state of a job. It is `plsj` in ASCII.
@@ -33,6 +34,15 @@ const TABLES: &str = "
         failures INTEGER NOT NULL DEFAULT 0, entered_at INTEGER, tried_at INTEGER
     );
     CREATE INDEX queue_by_time ON queue (ready_at)";
+
+/// The lost decisions that a job with `--conflicted` has reported or skipped. It is created at the first start. Other jobs do not
+/// use it, so their files work with 0.2.0 too.
+const REPORTED_TABLE: &str = "
+    CREATE TABLE reported (
+        artifact_id TEXT NOT NULL, decision INTEGER NOT NULL, PRIMARY KEY (artifact_id, decision)
+    ) WITHOUT ROWID";
+
+const ADD_REPORTED: &str = "INSERT OR IGNORE INTO reported VALUES (?1, ?2)";
 
 /// Milliseconds since this process has opened the file, from 1 on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -99,6 +109,10 @@ pub(super) enum Outcome {
     Settled(Memory),
     /// It is not selected at the version with this time. There is none if the node lacks the artifact, or is behind the job.
     Outside(Option<UnixNanos>),
+    /// The run for this lost decision is done. The artifact may have others, so it is queued again.
+    Reported(DecisionKey),
+    /// All its lost decisions are reported.
+    NothingToReport,
     Retry(Clock),
     /// The look was interrupted, and has to be repeated.
     Postponed,
@@ -164,9 +178,17 @@ impl State {
         })
     }
 
-    pub(super) fn set_owner(&mut self, Owner { tenant, selection, started_at }: &Owner) -> Result<(), Failure> {
+    /// `skipped` has the lost decisions from before the first start, each with its artifact's id.
+    pub(super) fn set_owner(&mut self, owner: &Owner, skipped: &[(String, DecisionKey)]) -> Result<(), Failure> {
+        let Owner { tenant, selection, started_at } = owner;
         let values = params![tenant, selection, number(*started_at)];
-        self.within(|transaction| transaction.execute("INSERT INTO job VALUES (?1, ?2, ?3, NULL)", values))?;
+        self.within(|transaction| {
+            transaction.execute_batch(REPORTED_TABLE)?;
+            for (artifact_id, DecisionKey(key)) in skipped {
+                transaction.prepare_cached(ADD_REPORTED)?.execute(params![artifact_id, key])?;
+            }
+            transaction.execute("INSERT INTO job VALUES (?1, ?2, ?3, NULL)", values)
+        })?;
         // If this were lost, the next start would be a first one again, and skip what has entered in between.
         self.connection.execute_batch("PRAGMA wal_checkpoint(TRUNCATE)").map_err(|error| failure(&self.file, &error))
     }
@@ -229,6 +251,13 @@ impl State {
         self.within(|transaction| memory(transaction, artifact_id))
     }
 
+    pub(super) fn reported(&mut self, artifact_id: &str) -> Result<Vec<DecisionKey>, Failure> {
+        self.within(|transaction| {
+            let mut rows = transaction.prepare_cached("SELECT decision FROM reported WHERE artifact_id = ?1")?;
+            rows.query_map([artifact_id], |row| row.get(0).map(DecisionKey))?.collect()
+        })
+    }
+
     /// Call it before the command starts, so that a repeat gets the same key.
     pub(super) fn begin_attempt(&mut self, artifact_id: &str, attempt: Attempt) -> Result<(), Failure> {
         self.within(|transaction| {
@@ -258,7 +287,8 @@ impl State {
                         "UPDATE queue SET ready_at = iif(changes = ?2, NULL, 0), failures = 0 WHERE artifact_id = ?1";
                     return execute(rest, params![id, queued.changes]).map(drop);
                 }
-                Outcome::Outside(None) => 0,
+                Outcome::Outside(None) | Outcome::NothingToReport => 0,
+                Outcome::Reported(DecisionKey(key)) => execute(ADD_REPORTED, params![id, key])?,
                 Outcome::Outside(Some(at)) => {
                     execute("UPDATE artifacts SET outside_at = ?2 WHERE artifact_id = ?1", params![id, number(at)])?
                 }
@@ -269,7 +299,8 @@ impl State {
             };
             let mut remove =
                 transaction.prepare_cached("DELETE FROM queue WHERE artifact_id = ?1 RETURNING changes")?;
-            if remove.query_row([id], |row| row.get::<_, i64>(0))? != queued.changes {
+            let has_changed = remove.query_row([id], |row| row.get::<_, i64>(0))? != queued.changes;
+            if has_changed || matches!(outcome, Outcome::Reported(_)) {
                 execute("INSERT INTO queue (artifact_id) VALUES (?1)", params![id])?;
             }
             Ok(())

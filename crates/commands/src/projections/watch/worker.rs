@@ -9,18 +9,20 @@ use futures_util::stream::FuturesUnordered;
 use plimsoll_client::wire::http::v1::{FreshnessState, Projection, WriteSelection};
 use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{BackOff, Client, FreshnessTracker, HistoryQuery, PageQuery, UnixNanos, WriteOrder};
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use super::command::{Command, Run, RunError};
 use super::entry::{KNOWN_WRITES_MAX, Memory, NEVER, Search, Verdict, amended_at, transition_digest};
 use super::follower::version_time;
 use super::job::Job;
+use super::lost::{DecisionKey, unreported};
 use super::state::{Attempt, Clock, Outcome, Owner, Queued};
 use super::{WatchArguments, artifact_line};
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::printer::{Printer, counted};
+use crate::projections::conflicts::with_lost;
 
 /// The pauses between the attempts for one artifact.
 const RETRY_PAUSES: BackOff = BackOff::new(Duration::from_secs(1), Duration::from_mins(5));
@@ -43,8 +45,8 @@ pub(super) struct Worker<'a> {
 /// What the reads of an artifact have found.
 enum Finding {
     NoRun(Outcome),
-    /// A run is due. The memory is that for after its success.
-    Due(Box<Run>, Attempt, Memory),
+    /// A run is due. The outcome is that of its success. The run for a lost decision needs no attempt, because its key cannot change.
+    Due(Box<Run>, Option<Attempt>, Outcome),
 }
 
 impl<'a> Worker<'a> {
@@ -128,10 +130,12 @@ impl<'a> Worker<'a> {
         };
         let outcome = match finding {
             Ok(Finding::NoRun(outcome)) => outcome,
-            Ok(Finding::Due(run, attempt, memory)) => {
-                self.job.state.borrow_mut().begin_attempt(&queued.artifact_id, attempt)?;
+            Ok(Finding::Due(run, attempt, success)) => {
+                if let Some(attempt) = attempt {
+                    self.job.state.borrow_mut().begin_attempt(&queued.artifact_id, attempt)?;
+                }
                 match self.act(&run).await? {
-                    Ok(()) => Outcome::Settled(memory),
+                    Ok(()) => success,
                     Err(RunError::Stopped) => Outcome::Postponed,
                     Err(error) => self.failed(&queued, &error.to_string()),
                 }
@@ -185,10 +189,15 @@ impl<'a> Worker<'a> {
         // A node that is behind the job reports another change when it has caught up.
         let is_not_behind = |at: &UnixNanos| remembered.is_none_or(|memory| *at >= memory.last_seen_at());
         let version_at = version.as_deref().map(version_time).transpose()?.filter(is_not_behind);
-        let artifact = artifact.filter(|artifact| self.job.selection.contains(&artifact.status, &artifact.attributes));
+        let artifact = artifact
+            .filter(|artifact| self.job.selection.contains(&artifact.status, &artifact.attributes, &artifact.lost));
         let (Some(artifact), Some(version_at)) = (artifact, version_at) else {
             return Ok(Some(Finding::NoRun(Outcome::Outside(version_at))));
         };
+        let freshness = tracker.worst().map_or(FreshnessState::Current, |freshness| freshness.state()).to_string();
+        if self.job.selection.is_conflicted {
+            return self.find_unreported(&owner, artifact, freshness).map(Some);
+        }
         let memory = remembered.unwrap_or(Memory::of_unseen(owner.started_at));
         let transition = transition_digest(&artifact.transition_id);
         let seen = Memory { selected_at: version_at, outside_at: None, transition, ..memory };
@@ -204,13 +213,21 @@ impl<'a> Worker<'a> {
         };
         let repeated = queued.attempt.filter(|attempt| entered_at <= attempt.tried_at);
         let entered_at = repeated.map_or(entered_at, |attempt| attempt.entered_at);
-        let run = Run {
-            run_key: run_key(&owner, &artifact.artifact_id, entered_at),
-            freshness: tracker.worst().map_or(FreshnessState::Current, |freshness| freshness.state()).to_string(),
-            artifact,
-        };
+        let run_key = run_key(&owner, &artifact.artifact_id, &entered_at.get().into());
+        let run = Run { artifact, lost_decision: None, run_key, freshness };
         let attempt = Attempt { entered_at, tried_at: version_at };
-        Ok(Some(Finding::Due(Box::new(run), attempt, Memory { ran_at: version_at, ..seen })))
+        Ok(Some(Finding::Due(Box::new(run), Some(attempt), Outcome::Settled(Memory { ran_at: version_at, ..seen }))))
+    }
+
+    fn find_unreported(&self, owner: &Owner, artifact: Projection, freshness: String) -> Result<Finding, Failure> {
+        let reported = self.job.state.borrow_mut().reported(&artifact.artifact_id)?;
+        let Some(decision) = unreported(&artifact.lost, &reported).cloned() else {
+            return Ok(Finding::NoRun(Outcome::NothingToReport));
+        };
+        let key = DecisionKey::of(&decision);
+        let run_key = run_key(owner, &artifact.artifact_id, &key.0.into());
+        let run = Run { artifact, lost_decision: Some(decision), run_key, freshness };
+        Ok(Finding::Due(Box::new(run), None, Outcome::Reported(key)))
     }
 
     async fn search(
@@ -240,7 +257,9 @@ impl<'a> Worker<'a> {
         let Projection { artifact_id, status, attributes, .. } = &run.artifact;
         let Some(command) = &self.command else {
             let mut printer = self.printer.borrow_mut();
-            printer.answer(run, || artifact_line(artifact_id.clone(), Some(status), attributes))?;
+            printer.answer(run, || {
+                with_lost(artifact_line(artifact_id.clone(), Some(status), attributes), run.lost_decision.as_slice())
+            })?;
             return printer.flush().map(Ok);
         };
         let result = command.run(run, self.job.stopping()).await;
@@ -287,8 +306,9 @@ async fn undeleted_at(reader: &Client, artifact: &Projection) -> Result<UnixNano
     Ok(latest)
 }
 
-/// It does not depend on the state file, so a job that has lost its latest records gives the same key again.
-fn run_key(owner: &Owner, artifact_id: &str, entered_at: UnixNanos) -> String {
-    let entry = json!([owner.tenant, owner.selection, artifact_id, entered_at.get()]).to_string();
+/// It does not depend on the state file, so a job that has lost its latest records gives the same key again. `occasion` names the entry into
+/// the selection, or the lost decision.
+fn run_key(owner: &Owner, artifact_id: &str, occasion: &Value) -> String {
+    let entry = json!([owner.tenant, owner.selection, artifact_id, occasion]).to_string();
     data_encoding::HEXLOWER.encode(&blake3::derive_key(KEY_CONTEXT, entry.as_bytes())[..16])
 }

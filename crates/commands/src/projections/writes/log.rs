@@ -15,6 +15,7 @@ use crate::failure::Failure;
 use crate::printer::Printer;
 use crate::printer::table::{NOTHING, to_the_second};
 use crate::projections::amendments::amendment_notes;
+use crate::projections::conflicts::LOST_MARK;
 use crate::projections::history::pull_request_name;
 use crate::projections::read::attribute_text;
 use crate::projections::staleness::{self, FeedWarnings};
@@ -163,6 +164,9 @@ fn line(write: &LoggedWrite) -> String {
         line.push_str("  (hidden by a deletion)");
     } else if write.superseded && write.amendments.undone.is_none() {
         line.push_str("  (superseded)");
+    }
+    if write.lost {
+        line.push_str(LOST_MARK);
     }
     line + &amendment_notes(&write.amendments)
 }
