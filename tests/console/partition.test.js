@@ -62,7 +62,7 @@ test("on a phone, the warning and the first row of a list are on the first scree
   await tab.close();
 });
 
-test("the buttons of plimsoll dev cut a region off, the later status wins, and both attributes survive", async (t) => {
+test("the buttons of plimsoll dev cut a region off, the earlier status is reported as lost, and both attributes survive", async (t) => {
   const dev = spawn(BINARY, ["dev", "--listen", "127.0.0.1:0"], { stdio: ["ignore", "pipe", 2] });
   t.after(() => dev.kill());
   let address;
@@ -99,7 +99,14 @@ test("the buttons of plimsoll dev cut a region off, the later status wins, and b
   await tab.getByRole("button", { name: "Reconnect ap" }).click();
   await shows(tab, [/Rejected won, because it was set \d+ m?s later/, "In contact with all regions"]);
   assert.deepEqual(await answers(), ["Rejected", "Rejected", "Rejected"]);
+  await shows(tab, /Rejected by \S+ in ap/, ".decisions .won");
+  await shows(tab, /Accepted by \S+ in eu/, ".decisions .lost");
   await isSound(tab);
+  await tab.getByRole("link", { name: "the conflict" }).click();
+  await shows(tab, "plimsoll set web/specs/gift-wrapping Accepted", ".decisions .lost");
+  await tab.goto(address);
+  await press("us", "Rejected");
+  await shows(tab, "All regions agree.", ".outcome");
 
   for (const body of ["region=eu&attribute=owner=zoe", "region=eu&attribute=x=ann", "region=x&attribute=owner=ann"]) {
     assert.equal((await fetch(new URL("trial", address), { method: "POST", body })).status, 400, body);
@@ -113,7 +120,7 @@ test("the buttons of plimsoll dev cut a region off, the later status wins, and b
   await shows(tab, "The regions disagree.");
   assert.deepEqual(await chosen(), ["ben", "low", "ben", "low", "ann", "high"]);
   await tab.getByRole("button", { name: "Reconnect ap" }).click();
-  await shows(tab, ["both sides survived", "in eu owner: ben kept", "in ap priority: high kept"], ".outcome");
+  await shows(tab, ["both sides are merged", "in eu owner: ben kept", "in ap priority: high kept"], ".outcome");
   assert.deepEqual(await chosen(), ["ben", "high", "ben", "high", "ben", "high"]);
   assert.doesNotMatch(await tab.innerText(".outcome"), /Rejected/, "that was the first cut");
 

@@ -161,6 +161,7 @@ export function views({ site, red }) {
     ],
     activity: ["/console/activity?author=ops", "plimsoll artifacts undo --author ops", "Deleted by ops", SCRIPT],
     "artifact-none": ["/console/artifact?id=nothing", "There is no such artifact"],
+    conflicts: ["/console/conflicts", "There are no conflicts."],
     replicas: ["/console/replicas?id=specs/watch", "the same"],
     directives: ["/console/directives", "queues/", "requests/"],
     directive: [
