@@ -1,8 +1,9 @@
 import { type AttributeValue, mayPost } from "@plimsoll/client";
 import type { ListFilter } from "@plimsoll/client/query";
-import { type UseQueryResult, useMutation, useQuery } from "@tanstack/react-query";
+import { keepPreviousData, type UseQueryResult, useMutation, useQuery } from "@tanstack/react-query";
 import { type ReactNode, type SyntheticEvent, useState, useSyncExternalStore } from "react";
-import { live, plimsoll, queries } from "./store.js";
+import { linkTo } from "./edits.js";
+import { live, plimsoll } from "./store.js";
 
 const COLUMNS = ["draft", "in_review", "approved", "rejected"];
 const MOVES = { Approve: "approved", Reject: "rejected", "Move to draft": "draft", "Move to review": "in_review" };
@@ -45,30 +46,27 @@ export function Board({ filter }: { filter: ListFilter }): ReactNode {
 
 function Column({ name, filter }: { name: string; filter: ListFilter }): ReactNode {
   const [limit, setLimit] = useState(CARDS_AT_ONCE);
-  const page = useQuery(live.pageQuery({ ...filter, limit }));
+  const page = useQuery({ ...live.pageQuery({ ...filter, limit }), placeholderData: keepPreviousData });
   const count = useQuery({ ...live.countQuery(filter), enabled: page.data?.hasMore === true });
-  const showMore = async () => {
-    const longer = live.pageQuery({ ...filter, limit: limit + CARDS_AT_ONCE });
-    // The present cards stay until the others have arrived.
-    await queries.prefetchQuery(longer);
-    if (queries.getQueryData(longer.queryKey)) setLimit(limit + CARDS_AT_ONCE);
-  };
   if (page.data === undefined) return <Missing query={page} />;
   const { rows, hasMore } = page.data;
   if (name === "other" && rows.length === 0 && !hasMore) return null;
+  const total = hasMore ? (count.data?.total ?? `over ${rows.length}`) : rows.length;
   return (
     <div>
+      <h3>{`${name} (${total})`}</h3>
       <ul aria-label={name}>
-        {rows.map(({ artifact_id, title, status, attributes }) => (
+        {rows.map(({ artifact_id, title, status, attributes, lost }) => (
           <li key={artifact_id}>
-            <a href={`#${encodeURIComponent(artifact_id)}`}>{title ?? artifact_id}</a> {text(attributes?.owner)}
-            {status !== name && ` (${status})`}
+            <a href={linkTo(artifact_id)}>{title ?? artifact_id}</a> {text(attributes?.owner)}
+            {status !== name && ` (${status})`} {lost && <mark>conflict</mark>}
           </li>
         ))}
       </ul>
-      {hasMore && (
-        <button type="button" onClick={showMore}>
-          Show more{count.data && ` (${rows.length} of ${count.data.total})`}
+      {hasMore && rows.length < limit && <Missing query={page} />}
+      {hasMore && rows.length >= limit && (
+        <button type="button" onClick={() => setLimit(limit + CARDS_AT_ONCE)}>
+          Show more ({rows.length} of {total})
         </button>
       )}
     </div>
@@ -96,6 +94,12 @@ export function Card({ artifact }: { artifact: string }): ReactNode {
       {Object.entries(data.attributes ?? {}).map(([name, value]) => (
         <p key={name}>{`${name}: ${text(value)}`}</p>
       ))}
+      {data.lost?.map(({ stamp, author, status }) => (
+        <p key={stamp}>
+          <mark>Conflict</mark> {author ?? "someone else"} {status ? `moved it to ${status}` : "deleted it"}, but a
+          later change was made without seeing that. Choose a status to settle it.
+        </p>
+      ))}
       {isReadOnly && <p>Only its team can change this card.</p>}
       <fieldset disabled={isReadOnly}>
         {Object.entries(MOVES).map(([label, status]) => (
@@ -114,23 +118,5 @@ export function Card({ artifact }: { artifact: string }): ReactNode {
         )}
       </fieldset>
     </article>
-  );
-}
-
-export function Edits(): ReactNode {
-  const edits = useSyncExternalStore(live.subscribeEdits, live.edits, live.edits);
-  const ended = edits.filter(({ state }) => state !== "pending");
-  return (
-    <footer>
-      {edits.length > ended.length && <p>Edits that are not saved yet: {edits.length - ended.length}</p>}
-      {ended.map(({ id, post, state, reason }) => (
-        <p key={id} role="alert">
-          {`Your edit of ${post.artifact_id} has ${state}: ${reason} `}
-          <button type="button" onClick={() => live.dismiss(id)}>
-            Dismiss
-          </button>
-        </p>
-      ))}
-    </footer>
   );
 }

@@ -33,8 +33,8 @@ export async function serveExample(environment = process.env) {
 }
 
 /** A profile of the browser, whose tabs share six connections to a node. No page in it may throw. */
-export async function newProfile(t, { browser }) {
-  const profile = await browser.newContext();
+export async function newProfile(t, { browser }, options = {}) {
+  const profile = await browser.newContext(options);
   profile.setDefaultTimeout(60_000);
   const errors = [];
   profile.on("weberror", (error) => errors.push(error.error()));
@@ -47,4 +47,4 @@ export async function newProfile(t, { browser }) {
 
 export const shows = (page, selector, text) => page.locator(selector).filter({ hasText: text }).waitFor();
 export const hasCard = (page, status, text = "") => shows(page, `[aria-label=${status}] li`, text);
-export const isCurrent = (page) => page.locator("[role=status]:empty").waitFor();
+export const isCurrent = (page) => page.locator("[role=status]:empty").waitFor({ state: "attached" });

@@ -130,12 +130,12 @@ test("a post shows at once at a distant node, and is taken back if it is refused
   for (const page of [reader, writer]) await shows(page, "aside", "Status: draft");
   await dev("delay", "ap", "1500");
   for (const [page, outcome] of [
-    [reader, /Status: draft.*has failed.*scope/],
+    [reader, /could not be saved.*scope.*Status: draft/],
     [writer, /Status: approvedApprove/],
   ]) {
     await page.getByRole("button", { name: "Approve" }).click();
     await shows(page, "aside", "Status: approved (saving)");
-    await shows(page, "aside", outcome);
+    await shows(page, "body", outcome);
   }
   await hasCard(reader, "approved");
 });
@@ -243,6 +243,23 @@ test("the board reads only its first cards, and has a way to the others", async 
   await shows(page, "h2", "10001 in all");
   await shows(page, "button", "Show more (50 of 10000)");
   assert.deepEqual([await page.locator("li").count(), lists], [51, []]);
+});
+
+test("each column has a count, and offline it shows more cards as long as the page has any", async (t) => {
+  const ids = Array.from({ length: 130 }, (_, number) => `more/${String(number).padStart(3, "0")}`);
+  await postAll(plimsoll, ids, "draft");
+  await post(plimsoll, "more/last", "approved");
+  const profile = await newProfile(t, chromium);
+  const page = await profile.newPage();
+  await page.goto(address({ prefix: "more/" }));
+  for (const heading of ["draft (130)", "in_review (0)", "approved (1)"]) await shows(page, "h3", heading);
+  await profile.setOffline(true);
+  await shows(page, "[role=status]", "Not connected");
+  for (const shown of [50, 100]) await page.getByRole("button", { name: `Show more (${shown} of 130)` }).click();
+  await hasCard(page, "draft", "more/099");
+  await shows(page, "section > div:has([aria-label=draft])", "This will load when you are online again");
+  await profile.setOffline(false);
+  await hasCard(page, "draft", "more/129");
 });
 
 test("an address with a lone percent sign opens its card", async (t) => {
