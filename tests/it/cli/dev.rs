@@ -113,7 +113,9 @@ fn the_tour_runs_and_the_curl_commands_it_prints_work() {
     for step in 1..=8 {
         assert!(printed.contains(&format!("\n{step}. ")), "no step {step}: {printed}");
     }
-    for side in ["eu us     approved ", "ap        changes_requested "] {
+    for side in
+        ["eu us     approved ", "ap        changes_requested ", "lost: approved by dev\n", "eu us ap  approved "]
+    {
         assert!(printed.contains(side), "no {side}: {printed}");
     }
     let token = printed
@@ -148,7 +150,13 @@ fn a_program_reads_the_show_line_by_line() {
     assert_eq!(engines, ["fjall", "fjall", "sled"]);
     assert_eq!(lines[1]["imported"], json!({"accepted": 848, "repeated": 0}));
     assert_eq!(answers(&lines), [201, 200, 409, 200, 201, 200]);
-    assert_eq!(tokens(&lines), [1, 2, 1], "one state, then two while a node is cut off, then one");
+    assert_eq!(tokens(&lines), [1, 2, 1, 1], "one state, then two while a node is cut off, then one");
+    let lost = |title: &str| {
+        let nodes = lines.iter().find(|line| line["shows"] == title).unwrap()["nodes"].as_array().unwrap();
+        Vec::from_iter(nodes.iter().map(|node| node["lost"][0]["status"].as_str()))
+    };
+    assert_eq!(lost("one version after the partition"), [Some("approved"); 3]);
+    assert_eq!(lost("no conflict after the next decision"), [None; 3]);
     let healed = lines.iter().rfind(|line| line["equal"].is_object()).expect("it tells that they are equal");
     assert_eq!(healed["equal"]["facts"], lines[1]["equal"]["facts"].as_u64().unwrap() + 4);
     let states = || dev.urls().into_iter().map(|url| dev.status(&url)["digest"].to_string()).collect::<BTreeSet<_>>();
@@ -229,7 +237,7 @@ fn a_data_directory_is_reused_and_refuses_a_smaller_node_count() {
     let again = Dev::kept(data.path(), "2");
     let lines = again.lines();
     assert_eq!(lines[1]["imported"], json!({"accepted": 0, "repeated": 848}));
-    assert_eq!((answers(&lines), tokens(&lines)), (vec![201, 200, 409, 200, 201, 200], vec![1, 2, 1]));
+    assert_eq!((answers(&lines), tokens(&lines)), (vec![201, 200, 409, 200, 201, 200], vec![1, 2, 1, 1]));
     again.ends_with("INT");
     let refused = run(NOWHERE, &["dev", "--listen", "127.0.0.1:0", "--nodes", "1", "--data-dir", text(data.path())]);
     assert_eq!(refused.code, 2, "{refused:?}");

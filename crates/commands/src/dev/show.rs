@@ -19,7 +19,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use bytes::Bytes;
 use futures_util::future::join_all;
-use plimsoll_client::wire::http::v1::{NewTransition, ProducedRef};
+use plimsoll_client::wire::http::v1::{LostDecision, NewTransition, ProducedRef};
 use plimsoll_client::{CursorQuery, CursorState, PostOptions, Posted};
 use serde_json::{Value, json};
 
@@ -30,6 +30,7 @@ use super::partition::Regions;
 use super::repository::Repository;
 use crate::failure::Failure;
 use crate::printer::{Format, Lines, Printer, shell_word};
+use crate::projections::conflicts;
 
 /// 848 transitions of a real repository's pull requests, in time order.
 const TRACE: &str = include_str!("../../data/submitqueue.ndjson");
@@ -46,7 +47,7 @@ pub(super) const LEDGER_NODES_MIN: usize = 3;
 /// Both tours leave the same data for the console.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Tour {
-    /// The two endpoints, a late post, the partition, and one `where`.
+    /// The two endpoints, a late post, the partition with its conflict, and one `where`.
     Short,
     Full,
 }
@@ -288,19 +289,21 @@ struct Row {
     url: String,
     status: String,
     token: String,
+    lost: Vec<LostDecision>,
 }
 
 impl Row {
     fn value(&self) -> Value {
-        let Self { region, url, status, token } = self;
-        json!({"region": region, "url": url, "status": status, "committed_version": token})
+        let Self { region, url, status, token, lost } = self;
+        json!({"region": region, "url": url, "status": status, "committed_version": token, "lost": lost})
     }
 
-    /// One line for nodes that have the same version.
+    /// One line for nodes that have the same version, and another for its lost decisions.
     fn line(agreeing: &[Self]) -> String {
         let regions: Vec<&str> = agreeing.iter().map(|row| row.region.as_str()).collect();
-        let Self { status, token, .. } = &agreeing[0];
-        format!("   {:<8}  {status:<17}  {token}", regions.join(" "))
+        let Self { status, token, lost, .. } = &agreeing[0];
+        let line = format!("   {:<8}  {status:<17}  {token}", regions.join(" "));
+        if lost.is_empty() { line } else { format!("{line}\n   {:<8}  lost: {}", "", conflicts::names(lost)) }
     }
 }
 
@@ -314,6 +317,7 @@ async fn row(site: &Site, transition_id: &str) -> Result<Row, Failure> {
         url: site.url.clone(),
         status: projection.status,
         token: projection.committed_version,
+        lost: projection.lost,
     })
 }
 
