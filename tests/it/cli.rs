@@ -2,6 +2,7 @@
 
 mod attributes;
 mod cluster;
+mod conflicts;
 mod dev;
 mod dev_repository;
 mod dev_run;

@@ -24,6 +24,17 @@ fn only_the_first_start_decides_about_existing_artifacts() {
 }
 
 #[test]
+fn a_file_without_the_table_of_lost_decisions_is_continued() {
+    let (folder, node) = Folder::with_node();
+    set(&node, "old", "approved");
+    assert_eq!(folder.once("--existing"), ["old"]);
+    // That leaves the tables of 0.2.0.
+    rusqlite::Connection::open(folder.path("job.state")).unwrap().execute_batch("DROP TABLE reported").unwrap();
+    set(&node, "new", "approved");
+    assert_eq!(folder.once(""), ["new"]);
+}
+
+#[test]
 fn a_file_that_is_not_the_jobs_is_refused_and_left_alone() {
     let (folder, node) = Folder::with_node();
     assert_eq!(folder.once(""), [""; 0]);
