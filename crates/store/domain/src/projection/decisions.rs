@@ -8,7 +8,7 @@
 //! without an acceptance is from an earlier release: it is never lost, and settles all before it.
 //!
 //! A decision may be known under a stamp that this node has not seen yet, because a retry has gone to another node. So a report waits
-//! while stamps are [missing](Hole) that the lost decision did not know itself.
+//! while stamps are [missing](Hole) that the lost decision or the winner did not know.
 
 use std::borrow::Cow;
 use std::convert::Infallible;
@@ -307,19 +307,23 @@ impl Decisions {
             return Ok(());
         };
         for rival in rivals {
-            let rival = at(rival)?.filter(|rival| rival.loses_to(&winner) && !self.may_yet_be_settled(rival, standing));
+            let rival = at(rival)?.filter(|rival| rival.loses_to(&winner) && !self.is_in_doubt(rival, &winner, standing));
             self.lost.extend(rival.as_deref().map(LostDecision::of));
         }
         Ok(())
     }
 
-    /// Whether a missing acceptance may be a retry of this decision, or may settle it. A decision after a deletion does not wait for one from
-    /// before it, which may be purged.
-    fn may_yet_be_settled(&self, fact: &Fact, standing: Standing) -> bool {
-        let deleted_at = standing.deletion.filter(|deletion| *deletion < fact.first).map(|deletion| deletion.time);
-        let knew = |hole: &Hole| fact.first_acceptance().is_some_and(|own| own.knowledge.of(hole.node) >= hole.up_to);
-        self.missing.iter().any(|hole| Some(hole.up_to) > deleted_at && !knew(hole))
-            && !planted::has(Bug::ConflictInvented)
+    /// Whether a missing acceptance may settle a conflict, or be a retry of one of its two decisions.
+    ///
+    /// One that both knew is older than the conflict, and may be on a lost disk. One from before a deletion may be purged, so a decision
+    /// after that deletion does not wait for it.
+    fn is_in_doubt(&self, rival: &Fact, winner: &Fact, standing: Standing) -> bool {
+        let deleted_at = standing.deletion.filter(|deletion| *deletion < rival.first).map(|deletion| deletion.time);
+        let knew = |fact: &Fact, hole: &Hole| {
+            fact.first_acceptance().is_some_and(|own| own.knowledge.of(hole.node) >= hole.up_to)
+        };
+        let is_awaited = |hole: &Hole| Some(hole.up_to) > deleted_at && !(knew(rival, hole) && knew(winner, hole));
+        self.missing.iter().any(is_awaited) && !planted::has(Bug::ConflictInvented)
     }
 }
 

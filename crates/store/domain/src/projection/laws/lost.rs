@@ -187,12 +187,12 @@ impl World {
         let Some(winner) = decisions.iter().max_by_key(|fact| fact.place()) else { return BTreeSet::new() };
         let noted = |fact: &Fact| self.accepted.get(&fact.first);
         let is_lost = |fact: &Fact, own: &Accepted| {
-            let stamps = self.all_stamps_of(fact, replica);
+            let [stamps, of_winner] = [fact, winner].map(|of| self.all_stamps_of(of, [fact, winner], replica));
             let settles = |later: &Fact| noted(later).is_none_or(|of| of.has_won && !of.knew.is_disjoint(&stamps));
             let is_person = |fact: &Fact| noted(fact).is_some_and(|of| of.writer == Writer::Person);
             own.has_won
                 && fact.posted_status() != winner.posted_status()
-                && own.knew.is_disjoint(&stamps_of(winner))
+                && own.knew.is_disjoint(&of_winner)
                 && !decisions.iter().any(|later| later.place() > fact.place() && settles(later))
                 && (fact.author() != winner.author() || is_person(fact) || is_person(winner))
         };
@@ -200,15 +200,15 @@ impl World {
         lost.map(|fact| fact.place()).collect()
     }
 
-    /// Also those that have not reached the node. It does not wait for one that the decision knew itself, or that a deletion separates
-    /// from it.
-    fn all_stamps_of(&self, fact: &Fact, replica: &Replica) -> BTreeSet<Timestamp> {
+    /// Also those that have not reached the node. It does not wait for one that both decisions of a conflict knew, or that a deletion
+    /// separates from the lost one.
+    fn all_stamps_of(&self, fact: &Fact, conflict @ [lost, _]: [&Fact; 2], replica: &Replica) -> BTreeSet<Timestamp> {
         let id = fact.transition().map(|transition| &transition.id);
-        let deletion = replica.projection.tombstone.filter(|deletion| *deletion < fact.first);
+        let deletion = replica.projection.tombstone.filter(|deletion| *deletion < lost.first);
         let is_awaited = |stamp: Timestamp| {
-            let knew = &self.accepted[&fact.first].knew;
+            let knew = |fact: &&Fact| self.accepted.get(&fact.first).is_some_and(|of| of.knew.contains(&stamp));
             let is_forgotten = self.was_rolled_back || stamp.time <= self.last_purge();
-            Some(stamp) > deletion && !knew.contains(&stamp) && !is_forgotten
+            Some(stamp) > deletion && !conflict.iter().all(knew) && !is_forgotten
         };
         let retries = self.accepted.iter().filter(|(stamp, of)| id.is_some() && of.id.as_ref() == id && is_awaited(**stamp));
         retries.map(|(stamp, _)| *stamp).chain(stamps_of(fact)).collect()

@@ -47,6 +47,13 @@ fn a_report_waits_for_the_retry_that_a_later_write_has_followed() {
 }
 
 
+#[test]
+fn a_report_waits_for_the_first_acceptance_of_the_winner() {
+    let followed = [(0, decide(0)), (1, Action::Fetch(1)), (1, decide(1))];
+    let world = World::of(&[&followed[..], &[(2, Action::Retry(1, None)), (2, Action::Receive(1, 0))]].concat());
+    assert_eq!((world.nodes[2].projection.decisions.open.len(), reported(&world.nodes[2])), (2, BTreeSet::new()));
+}
+
 /// apache/couchdb#2501: a document had two first revisions.
 #[test]
 fn two_nodes_that_create_one_artifact_conflict_unless_they_agree() {
