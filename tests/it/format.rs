@@ -7,6 +7,7 @@
 //! first format of the ledger, as a node alone wrote it: directives of both lengths, one of them retired, and pull requests in each state.
 //! `queues-1-fjall` was written by 0.1.3: a queue with a skipped, a green, a flaky and a red commit. `format-8-redb` was written by 0.1.9:
 //! repeated statuses, an undone and an erased transition, a deleted artifact, and one that was deleted twice, with the second deletion undone.
+//! `format-9-redb` was written by 0.2.0: a repeated status, an undone transition, a deleted artifact, and one that came back.
 
 use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};
@@ -142,6 +143,27 @@ fn format_8_changes_only_in_the_ages_of_repeated_statuses_and_keeps_its_repairs(
     let redone = node.send("POST", "/writes/redo", &[("content-type", "application/json")], redo.as_bytes());
     assert_eq!(redone.json()["changed"], 1);
     assert_eq!(node.get("/projections/changed").json()["status"], "bad");
+}
+
+#[test]
+fn format_9_keeps_every_version_and_its_writes_are_never_lost_decisions() {
+    let (name, data) = ("format-9-redb", tempfile::tempdir().unwrap());
+    lay_out(name, data.path());
+    let answers = fs::read(golden(name).join("answers.json")).unwrap();
+    let answers: BTreeMap<String, Value> = serde_json::from_slice(&answers).unwrap();
+    let node = Start::on(data.path()).start().unwrap();
+    assert_eq!(node.get("/projections/deleted").status, 404);
+    for (artifact, answer) in &answers {
+        assert_eq!(node.get(&format!("/projections/{artifact}")).json(), *answer);
+        let next = json!({"artifact_id": artifact, "transition_id": artifact, "status": "next", "by_person": true});
+        assert_eq!(node.post(&next).status, 201);
+    }
+    assert_eq!(node.get("/conflicts").json()["items"], json!([]));
+
+    let undo = json!({"selection": {"transition_id": "changed"}}).to_string();
+    let undone = node.send("POST", "/writes/undo", &[("content-type", "application/json")], undo.as_bytes());
+    assert_eq!(undone.json()["changed"], 1);
+    assert_eq!(node.get("/projections/changed").json()["status"], answers["changed"]["status"]);
 }
 
 #[test]
