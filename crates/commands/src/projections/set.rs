@@ -72,8 +72,13 @@ pub(crate) async fn set(client: &Client, arguments: &SetArguments, printer: &mut
     let Before { stored, lost } =
         staleness::with_warning(client, printer, async |client, _| read(client, arguments).await).await?;
     arguments.check_linked(stored.as_ref())?;
-    let transition = arguments.transition(stored.as_ref())?;
-    let posted = client.post(&transition, &PostOptions::default()).await;
+    let mut transition = arguments.transition(stored.as_ref())?;
+    let mut posted = client.post(&transition, &PostOptions::default()).await;
+    // During a rolling upgrade, the node may still run 0.2.0. No member records the field until then, so nothing is lost without it.
+    if posted.as_ref().is_err_and(|error| error.problem().is_some_and(|it| it.field.as_deref() == Some("by_person"))) {
+        transition.by_person = false;
+        posted = client.post(&transition, &PostOptions::default()).await;
+    }
     let posted = posted.map_err(Failure::request(format!("set {id:?}")))?;
     // Each run has a new id. So this happens only if the client has retried the post, and somebody has undone it in between.
     if posted.body().undone {
