@@ -3,6 +3,7 @@
 
 mod machines;
 mod meter;
+pub(crate) mod turns;
 mod writers;
 
 use std::thread::sleep;

@@ -12,6 +12,7 @@ mod calibration;
 mod console;
 mod copies;
 mod cursors;
+mod decisions;
 mod deleting;
 mod distance;
 mod fleet;
@@ -61,8 +62,9 @@ const ALL: &str = "all";
 const HOW_TO_COMPARE: &str =
     "To check for regressions, set PLIMSOLL_TEST_OLD_BINARY to the program of the previous release.";
 
-const MEASURES: [Measure; 36] = [
+const MEASURES: [Measure; 38] = [
     ("writes", "posts, batches and a join, beside the previous release", writes::measure),
+    ("decisions", "posts, imports and the disk of three nodes, beside the previous release", decisions::measure),
     ("copies", "posts that wait for a second copy, beside those that do not", copies::measure),
     ("distance", "round trips of each job with 200 ms between regions, beside etcd", distance::measure),
     ("same-job", "durable posts and batches, beside the same job in Redis and PostgreSQL", same_job::measure),
@@ -90,6 +92,7 @@ const MEASURES: [Measure; 36] = [
     ("joining", "a new node with a million facts to fetch, and idle nodes that have them", joining::measure),
     ("fleet", "sixty nodes in twenty regions: forming, idling, restarts and replacements under load", fleet::sixty),
     ("fleet-100", "the same with a hundred nodes", fleet::hundred),
+    ("turns", "the hundredth and the thousandth write of an artifact that sixty nodes write in turn", fleet::turns::measure),
     ("purging", "purging what was retired, in a store of a million facts", purging::measure),
     ("commands", "writes of the ledger beside etcd's, reads, and a leader that is killed", ledger::commands),
     ("events", "a ledger of a million events", ledger::events),

@@ -30,8 +30,8 @@ const PREVIOUS: usize = 0;
 const CONTROL: usize = 1;
 const CURRENT: usize = 2;
 
-const RATE_RATIO_MIN: f64 = 0.9;
-const TIME_RATIO_MAX: f64 = 1.1;
+pub(crate) const RATE_RATIO_MIN: f64 = 0.9;
+pub(crate) const TIME_RATIO_MAX: f64 = 1.1;
 
 /// Takes one figure from a run.
 type Reading = fn(&Run) -> f64;
@@ -53,21 +53,13 @@ struct Load {
 pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
     let previous = old_binary().unwrap_or_else(|| binary().to_owned());
     let rounds = rotating_rounds(ROUNDS, &[&previous, &previous, binary()], |program| run(program))?;
-    let compare = |table: &mut Table, what: &str, of: Reading| {
-        let median_of = |column: usize| median(rounds.iter().map(|runs| of(&runs[column])).collect());
-        let ratio = |column: usize| median(rounds.iter().map(|runs| of(&runs[column]) / of(&runs[PREVIOUS])).collect());
-        let medians = [median_of(PREVIOUS), median_of(CURRENT)].map(digits).join(", ");
-        table.row(&format!("{what}: the baseline, this build"), medians);
-        table.row("control: the baseline against itself", digits(ratio(CONTROL)));
-        ratio(CURRENT)
-    };
     let rates: [(_, Reading); 3] = [
         ("posts/s", |run| run.posts.writes_per_second),
         ("lines/s in batches", |run| run.batches.writes_per_second),
         ("writes/s that a new node fetches", |run| run.joined_per_second),
     ];
     for (what, of) in rates {
-        let ratio = compare(table, what, of);
+        let ratio = compare(table, &rounds, what, of);
         table.at_least(&format!("{what}: the ratio"), RATE_RATIO_MIN, ratio, "");
     }
     let times: [(_, Reading); 4] = [
@@ -77,10 +69,20 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
         ("µs of the node for a line", |run| run.batches.node_us),
     ];
     for (what, of) in times {
-        let ratio = compare(table, what, of);
+        let ratio = compare(table, &rounds, what, of);
         table.at_most(&format!("{what}: the ratio"), TIME_RATIO_MAX, ratio, "");
     }
     Ok(())
+}
+
+/// Prints one figure of the baseline, the control and this build. Returns the median ratio of this build to the baseline.
+pub(crate) fn compare<Run>(table: &mut Table, rounds: &[Vec<Run>], what: &str, of: fn(&Run) -> f64) -> f64 {
+    let median_of = |column: usize| median(rounds.iter().map(|runs| of(&runs[column])).collect());
+    let ratio = |column: usize| median(rounds.iter().map(|runs| of(&runs[column]) / of(&runs[PREVIOUS])).collect());
+    let medians = [median_of(PREVIOUS), median_of(CURRENT)].map(digits).join(", ");
+    table.row(&format!("{what}: the baseline, this build"), medians);
+    table.row("control: the baseline against itself", digits(ratio(CONTROL)));
+    ratio(CURRENT)
 }
 
 fn run(program: &Path) -> Result<Run, String> {
