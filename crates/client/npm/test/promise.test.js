@@ -137,10 +137,13 @@ class Run {
       const mayFail = status === "refused" || /another tenant/.test(reasons.get(title));
       assert.ok(arrived.length > 0 || mayFail || !wasShown, `${title} has failed: ${error}`);
       assert.ok(new Set(arrived.map((post) => post.transition_id)).size <= 1, `${title} is two transitions`);
-      for (const { tenant, occurred_at } of arrived) {
+      for (const { tenant, artifact_id, occurred_at } of arrived) {
         assert.ok(tenants.includes(tenant), `${title} was sent as ${tenant}`);
         assert.ok(!(Date.parse(occurred_at) > clickedAt + 1), `${title} is dated ${occurred_at}, after its click`);
-        const isEarly = Date.parse(occurred_at) < clickedAt - 4_000;
+        // An edit is dated just before a deletion that it would undo otherwise.
+        const isJustAfter = (fact) => fact.written?.status === null && fact.at === Date.parse(occurred_at) + 1;
+        const deletion = this.world.facts.filter(isJustAfter).find((fact) => fact.artifact_id === artifact_id);
+        const isEarly = Date.parse(occurred_at) < clickedAt - 4_000 && deletion?.tenant !== tenant;
         assert.ok(!isEarly || this.hasSkewedClock, `${title} is dated ${occurred_at}, long before its click`);
       }
     }
