@@ -233,7 +233,7 @@ fn judged(
     verdict.broken.append(&mut broken_in_logs(&run, &git_logs));
     verdict.broken.append(&mut broken_in_edits(&run, &history.edits()));
     verdict.broken.append(&mut repaired::broken(&run, &history.repairs()));
-    verdict.broken.append(&mut broken_in_decisions(plan, hosts, &run, history, found.wrongly_filtered));
+    verdict.broken.append(&mut broken_in_decisions(hosts, &run, history, found.wrongly_filtered));
     verdict.broken.append(&mut broken_in_stamps(plan, hosts, &run));
     let of_fences = sound_clocks::fenced_by_one_peer(plan, &history.readiness().probes);
     verdict.broken.extend(of_fences.map(|what| Broken { promise: "fenced", what }));
@@ -266,18 +266,10 @@ fn judged(
     Ok((verdict, impact))
 }
 
-fn broken_in_decisions(
-    plan: &ResolvedPlan,
-    hosts: &[Host],
-    run: &Run,
-    history: &History,
-    mut found: Vec<String>,
-) -> Vec<Broken> {
+fn broken_in_decisions(hosts: &[Host], run: &Run, history: &History, mut found: Vec<String>) -> Vec<Broken> {
     let record = Record::from_iter(hosts.iter().map(|host| host.observed().decisions.take_record()));
     found.extend(lost::broken(run, &record, &history.edits()));
-    if !plan.faults.iter().any(|event| matches!(event.fault, Fault::Version { .. })) {
-        found.extend(lost::unrecorded(&record));
-    }
+    found.extend(lost::unrecorded(&record));
     found.into_iter().map(|what| Broken { promise: "lost", what }).collect()
 }
 

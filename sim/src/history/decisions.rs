@@ -186,6 +186,8 @@ impl Recorder {
     pub(crate) fn sample(&mut self, artifact: &str, lost: Vec<Timestamp>) {
         if !lost.is_empty() {
             tracing::info!(artifact, lost = lost.len(), sequence = self.sequence, "reports lost decisions");
+        }
+        if !lost.is_empty() || is_recorded(artifact) {
             self.report(artifact, lost, Moment::During(self.sequence));
         }
     }

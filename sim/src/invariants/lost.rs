@@ -1,4 +1,4 @@
-//! In the end each node reports all lost decisions, and no node ever reports one that is not lost (*Lost*).
+//! A node reports all lost decisions unless it waits for a write, and never reports one that is not lost (*Lost*).
 //!
 //! The rules of the manual are applied with plain sets to the [simulator's own record](crate::history::decisions). This must share no code
 //! with the product's rule, or a fault would be in both.
@@ -16,7 +16,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
+use plimsoll_domain::timestamp::Timestamp;
 
 use super::Run;
 use crate::history::decisions::{Accepted, Decided, Moment, Record, Report, State, Write};
@@ -51,11 +51,19 @@ pub(crate) fn broken(run: &Run, record: &Record, edits: &Edits) -> Vec<String> {
     broken.into_values().collect()
 }
 
-/// A decision that was accepted as the previous release does it. That would exempt it from the rules.
+/// A decision that an upgraded store has accepted as the previous release does, which would exempt it from the rules. A new store may do so
+/// until it knows the members.
 pub(crate) fn unrecorded(record: &Record) -> Option<String> {
-    let mut acceptances = record.artifacts.values().flat_map(|decided| decided.acceptances.values());
-    let Accepted { id, store, .. } = acceptances.find(|accepted| !accepted.is_recorded)?;
-    Some(format!("not recorded: n{} did not note what {id} knew, although no member is outdated", store.0))
+    let acceptances = BTreeMap::from_iter(record.artifacts.values().flat_map(|decided| &decided.acceptances));
+    let mut upgraded = BTreeSet::new();
+    for Accepted { id, store, is_recorded, .. } in acceptances.into_values() {
+        if *is_recorded {
+            upgraded.insert(store);
+        } else if upgraded.contains(store) {
+            return Some(format!("not recorded: n{} did not note what {id} knew, although it is upgraded", store.0));
+        }
+    }
+    None
 }
 
 const FALSE_REPORT: &str = "false report";
@@ -71,9 +79,9 @@ struct Wrong {
 struct Counts {
     /// Reports during the run.
     sampled: usize,
-    /// The decisions that had to be reported in the end.
+    /// The decisions that a node had to report.
     lost: BTreeSet<Timestamp>,
-    /// Those for which either answer was right.
+    /// Those for which either answer was right in the end.
     undecided: BTreeSet<Timestamp>,
 }
 
@@ -124,19 +132,19 @@ impl<'a> ArtifactJudge<'a> {
             };
             Some(Wrong { kind: FALSE_REPORT, what })
         }));
-        match *moment {
-            Moment::During(_) => counts.sampled += 1,
-            Moment::End(now) if self.is_due_for_purge(writes, now) => {}
-            Moment::End(_) => found.extend(self.unreported(report, counts)),
+        counts.sampled += usize::from(!lost.is_empty() && matches!(moment, Moment::During(_)));
+        if !self.may_be_due_for_purge(report) {
+            found.extend(self.unreported(report, counts));
         }
         found
     }
 
-    fn unreported(&self, Report { writes, lost, .. }: &Report, counts: &mut Counts) -> Vec<Wrong> {
+    fn unreported(&self, report: &Report, counts: &mut Counts) -> Vec<Wrong> {
+        let Report { writes, lost, moment, .. } = report;
         let mut found = Vec::new();
         for write in writes.iter().filter(|write| self.why_not_lost(writes, write, Certainty::Surely).is_none()) {
-            if self.why_not_lost(writes, write, Certainty::Maybe).is_some() || self.may_be_withheld(writes) {
-                counts.undecided.insert(write.first);
+            if self.why_not_lost(writes, write, Certainty::Maybe).is_some() || self.may_be_withheld(report, write) {
+                counts.undecided.extend(matches!(moment, Moment::End(_)).then_some(write.first));
                 continue;
             }
             counts.lost.insert(write.first);
@@ -190,12 +198,12 @@ impl<'a> ArtifactJudge<'a> {
         }
     }
 
-    /// Whether the writes name an acceptance that may never arrive, and for which a report waits. It has gone with a disk, or was purged under
-    /// a deletion that is undone by now.
-    fn may_be_withheld(&self, writes: &[Write]) -> bool {
+    /// Whether a node's writes name an acceptance that it lacks. In the end, that must have gone with a disk or a purge. A decision after a
+    /// deletion does not wait for one that this deletion has purged.
+    fn may_be_withheld(&self, Report { writes, moment, .. }: &Report, lost: &Write) -> bool {
         let all = &self.decided.acceptances;
         let deletions = writes.iter().filter(|write| write.is_live() && write.state == Some(State::Deleted));
-        let deleted_at = deletions.map(|deletion| deletion.first).max();
+        let deleted_at = deletions.map(|deletion| deletion.first).max().filter(|deletion| *deletion < lost.first);
         let is_here = |stamp: &Timestamp| writes.iter().any(|write| [write.first, write.last].contains(stamp));
         let may_be_gone = |stamp: &Timestamp| {
             let Accepted { id, store, .. } = &all[stamp];
@@ -203,13 +211,16 @@ impl<'a> ArtifactJudge<'a> {
         };
         let may_be_here = all.iter().filter(|(_, accepted)| writes.iter().any(|write| write.id == accepted.id));
         let mut named = may_be_here.flat_map(|(stamp, _)| &self.maybe_known[stamp]);
-        named.any(|stamp| !is_here(stamp) && may_be_gone(stamp))
+        named.any(|stamp| !is_here(stamp) && (matches!(moment, Moment::During(_)) || may_be_gone(stamp)))
     }
 
-    /// The report of a deleted artifact ends then.
-    fn is_due_for_purge(&self, writes: &[Write], now: UnixNanos) -> bool {
+    /// The report of a deleted artifact ends then. During the run, the node's clock may show any time.
+    fn may_be_due_for_purge(&self, Report { writes, moment, .. }: &Report) -> bool {
         let deletion = winner_of(writes).filter(|winner| winner.state == Some(State::Deleted));
-        deletion.is_some_and(|deletion| deletion.first.time.after(self.run.retention * 2) <= now.after(CLOCK_SLACK))
+        deletion.is_some_and(|deletion| match moment {
+            Moment::During(_) => true,
+            Moment::End(now) => deletion.first.time.after(self.run.retention * 2) <= now.after(CLOCK_SLACK),
+        })
     }
 }
 

@@ -1,5 +1,6 @@
 use plimsoll_domain::id::{ArtifactId, Author, NodeId};
 use plimsoll_domain::projection::{Acceptance, Body, Fact, Knowledge, Metadata, Provenance, Transition};
+use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_node::LogPart;
 
 use super::super::tests::lost;
@@ -97,6 +98,18 @@ fn a_lost_decision_must_be_reported_by_each_node_in_the_end() {
     assert_eq!(cluster.sample(1, &approval).finish(1, &[&approval]).finish(2, &[&approval]).found(), "");
     let (mut cluster, approval) = Cluster::in_conflict();
     assert_eq!(cluster.finish(1, &[&approval]).finish(2, &[]).found(), "not reported: yes is lost");
+}
+
+#[test]
+fn during_the_run_a_report_may_wait_only_for_a_missing_write() {
+    let [approval, other, rejection] =
+        [post("yes", "approved", 1, 1), post("b", "draft", 2, 2), post("no", "rejected", 2, 3)];
+    for (arrived, expected) in [([&rejection].as_slice(), ""), (&[&other, &rejection], "not reported: yes is lost")] {
+        let mut cluster = Cluster::default();
+        cluster.log(2, &[&other, &rejection]).log(1, &[&approval]).log(1, arrived);
+        cluster.recorders[0].sample(ARTIFACT, Vec::new());
+        assert_eq!(cluster.found(), expected);
+    }
 }
 
 #[test]
@@ -205,5 +218,6 @@ fn a_decision_of_the_previous_release_is_never_lost_and_settles_all_before_it() 
     let newer = post("new", "done", 1, 4);
     cluster.log(1, &[&newer]).log(3, &[&old, &newer]).sample(3, &old);
     assert_eq!(cluster.found(), "false report: old is from the previous release");
-    assert!(unrecorded(&Cluster::default().log(3, &[&old]).record()).is_some());
+    assert!(unrecorded(&Cluster::default().log(3, &[&old, &post("later", "done", 3, 4)]).record()).is_none());
+    assert!(unrecorded(&Cluster::default().log(3, &[&post("earlier", "done", 3, 2), &old]).record()).is_some());
 }
