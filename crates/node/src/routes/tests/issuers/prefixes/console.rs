@@ -16,7 +16,7 @@ enum Expected {
 /// A new page must refuse limited tokens, or get a line here. The queries have `mark`, because a page may repeat them.
 fn expected(path: &str) -> Expected {
     match path {
-        "/console" => Expected::Filters(&[""]),
+        "/console" | "/console/conflicts" => Expected::Filters(&[""]),
         "/console/where" => {
             Expected::Filters(&["q=mark", "", "q=ours", "q=teams", "q=teams/web/1", "q=teams/website-mark"])
         }
