@@ -32,13 +32,15 @@ impl Regions {
         Self { here, there, now }
     }
 
-    fn pass(&self, time: Duration) {
+    /// Moves the steady clock too, because a node does not follow a step of its wall clock.
+    async fn pass(&self, time: Duration) {
         self.now.fetch_add(u64::try_from(time.as_nanos()).unwrap(), Ordering::SeqCst);
+        tokio::time::advance(time).await;
     }
 
     /// Sends a write a millisecond after the last one.
     async fn write(&self, node: &Node, call: Call) -> Answer {
-        self.pass(Duration::from_millis(1));
+        self.pass(Duration::from_millis(1)).await;
         let answer = node.send(call).await;
         assert!(answer.status.is_success(), "{answer:?}");
         answer
@@ -357,11 +359,11 @@ async fn the_metrics_count_open_conflicts_without_deleted_artifacts() {
     regions.approve_and_delete("deleted").await;
     assert_eq!(metrics().await, ["0", "0"]);
     for artifact in ["older", "newer"] {
-        regions.pass(Duration::from_secs(100));
+        regions.pass(Duration::from_secs(100)).await;
         regions.disagree(artifact).await;
     }
     regions.heal().await;
-    regions.pass(Duration::from_secs(5));
+    regions.pass(Duration::from_secs(5)).await;
     assert_eq!(metrics().await, ["2", "105"]);
     regions.write(&regions.here, decide("older", "done")).await;
     assert_eq!(metrics().await, ["1", "5"]);
