@@ -102,7 +102,7 @@ fn an_import_reproduces_a_state_beyond_the_limits_and_only_the_lines_beyond_them
 #[test]
 fn an_export_without_authors_has_only_the_fields_of_earlier_releases() {
     let (node, data) = node();
-    let fields = r#""artifact_id":"spec","transition_id":"t","status":"draft","title":"Search","produced_refs":[]"#;
+    let fields = r#""artifact_id":"spec","transition_id":"t","status":"draft","title":"Search""#;
     accept(&node, &serde_json::from_str(&format!("{{{fields}}}")).unwrap());
     let since = node.get("/projections/spec").json()["since"].take();
     assert_eq!(export(node, data.path(), &["--without-authors"]), format!("{{{fields},\"occurred_at\":{since}}}\n"));
