@@ -59,7 +59,8 @@ async fn a_deleted_artifact_has_its_lost_decisions_until_its_purge_is_due() {
     store.retire("spec").await;
     store.projections.absorb(decided_at(10, "approved").await).await.unwrap();
     assert_eq!(store.state("spec").await.lost, []);
-    for expected in [&["approved"][..], &[]] {
+    // The purge is due a little later than twice the retention.
+    for expected in [&["approved"][..], &["approved"], &[]] {
         let lost = store.projections.lost(&store.tenant, &artifact("spec")).await.unwrap();
         assert_eq!((statuses(&lost.decisions), lost.is_deleted), (expected.to_vec(), true));
         assert_eq!(listed(&store).await, expected.len());
