@@ -111,7 +111,7 @@ fn every_fault_has_a_syntax_in_the_scenario_file() {
         ("resume = \"n1\"", "1000 resume n1"),
         ("leave = \"n1\"", "1000 n1 leaves"),
         ("forget = \"n3\"\ntold = \"eu\"", "1000 n1 forgets n3; 1000 n2 forgets n3"),
-        ("version = \"n1\"\nnewest = 23", "1000 n1 speaks up to version 23; 2000 n1 speaks all versions"),
+        ("version = \"n1\"\nnewest = 24", "1000 n1 speaks up to version 24; 2000 n1 speaks all versions"),
         ("version = \"n1\"\nnewest = \"all\"", "1000 n1 speaks all versions; 2000 n1 speaks all versions"),
         (
             "flap = [\"n1\", \"n2\"]\nevery = \"800ms\"",
@@ -245,8 +245,8 @@ fn an_inconsistent_scenario_is_refused_with_its_reason() {
     refused("[[fault]]\nat = \"5s\"\nflap = [\"eu\", \"us\"]\nevery = \"1s\"", "a link flaps `until` a time");
     refused("[[fault]]\nat = \"1s\"\nrolling = \"all\"\nevery = \"9.5s\"", "the last host is started at 21s");
     refused("[[fault]]\nat = \"1s\"\nforget = \"n1\"\ntold = \"eu\"", "cannot be told to forget itself");
-    refused("[[fault]]\nat = \"1s\"\nversion = \"n1\"\nnewest = 99", "must be a version from 23 to ");
-    refused("[[fault]]\nat = \"1s\"\nversion = \"n1\"\nnewest = 22", "must be a version from 23 to ");
+    refused("[[fault]]\nat = \"1s\"\nversion = \"n1\"\nnewest = 99", "must be a version from 24 to ");
+    refused("[[fault]]\nat = \"1s\"\nversion = \"n1\"\nnewest = 23", "must be a version from 24 to ");
     refused(
         "[[links.pair]]\nregions = [\"eu\", \"us\"]\n[[links.pair]]\nregions = [\"us\", \"eu\"]",
         "is said of these two regions before",
