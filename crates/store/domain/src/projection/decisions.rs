@@ -48,6 +48,8 @@ pub struct Decisions {
     pub lost: Vec<LostDecision>,
     /// Whether any acceptance names a lost decision that it settles.
     pub has_settled_conflicts: bool,
+    /// Whether a node has accepted a decision without knowing one of its own, as after a start from an old disk.
+    pub has_fork: bool,
     /// Whether a purge has removed facts since the last merge. The next one then reads all that are left.
     pub is_outdated: bool,
 }
@@ -153,15 +155,17 @@ impl Decisions {
         let (old_role, role) = (known.and_then(Fact::role), fact.role());
         let has_new_stamps = fact.acceptances.iter().len() > known.map_or(0, |known| known.acceptances.iter().len());
         if self.is_outdated {
-            *self = Self::of_all(merging.facts())?;
+            *self = Self::of_all(merging.facts_before(None))?;
         } else if has_new_stamps || (old_role != role && !self.known.is_empty()) {
             if self.known.is_empty() {
                 self.unrecorded = before;
             }
             let may_be_known = fact.acceptances.are_in(&self.known);
-            self.receive(fact);
+            let is_stored =
+                |new: &&Acceptance| known.is_some_and(|known| known.acceptances.iter().any(|old| old == *new));
+            fact.acceptances.iter().filter(|new| !is_stored(new)).for_each(|new| self.receive(new));
             if let Some(old_role) = old_role.filter(|old_role| Some(*old_role) != role) {
-                self.withdraw(old_role, merging.facts())?;
+                self.withdraw(old_role, merging)?;
             }
             self.add(merging, may_be_known)?;
         } else if before == standing.winner && !fact.is_decision() {
@@ -175,38 +179,37 @@ impl Decisions {
         let mut settled = Knowledge::default();
         for fact in facts {
             let fact = fact?;
-            decisions.receive(&fact);
-            decisions.offer_earlier(&fact, &mut settled);
+            fact.acceptances.iter().for_each(|acceptance| decisions.receive(acceptance));
+            match fact.role() {
+                Some(Role::Won(place, knowledge)) if Some(place) > decisions.unrecorded => {
+                    decisions.open.extend((!fact.acceptances.are_in(&settled)).then_some(place));
+                    settled.add_all(knowledge);
+                }
+                Some(Role::Unrecorded(place)) => decisions.unrecorded = decisions.unrecorded.max(Some(place)),
+                _ => {}
+            }
         }
         Ok(if decisions.known.is_empty() { Self::default() } else { decisions })
     }
 
-    /// Takes the next fact on the way back in time. `settled` is what the later ones settle.
-    fn offer_earlier(&mut self, fact: &Fact, settled: &mut Knowledge) {
-        match fact.role() {
-            Some(Role::Won(place, knowledge)) if Some(place) > self.unrecorded => {
-                if !fact.acceptances.are_in(settled) {
-                    self.keep_open(place);
-                }
-                settled.add_all(knowledge);
-            }
-            Some(Role::Unrecorded(place)) => self.unrecorded = self.unrecorded.max(Some(place)),
-            _ => {}
-        }
-    }
+    /// Notes a new acceptance as here, and what it knew as known.
+    fn receive(&mut self, Acceptance { stamp, knowledge, settles, .. }: &Acceptance) {
+        // Its node has accepted no other decision since the one that it knew last.
+        let own = Hole { node: stamp.node, after: knowledge.of(stamp.node), up_to: stamp.time };
+        let overlap_end = self.known.of(own.node).min(own.up_to);
+        let has_room = |hole: &Hole| hole.node == own.node && hole.after <= own.after && overlap_end <= hole.up_to;
+        self.has_fork |= own.after < overlap_end && !self.missing.iter().any(has_room);
+        self.has_settled_conflicts |= !settles.is_empty();
 
-    /// Notes the acceptances of a fact as here, and what they knew as known.
-    fn receive(&mut self, fact: &Fact) {
-        for Acceptance { stamp, knowledge, settles, .. } in fact.acceptances.iter() {
-            let unheard = knowledge.latest().iter().filter(|named| named.time > self.known.of(named.node));
-            let holes = unheard.map(|named| Hole { node: named.node, after: self.known.of(named.node), up_to: named.time });
-            self.missing.extend(holes);
-            self.known.add_all(knowledge);
-            self.known.add(*stamp);
-            self.has_settled_conflicts |= !settles.is_empty();
-            // Its node has accepted no other decision since the one that it knew last.
-            self.fill(Hole { node: stamp.node, after: knowledge.of(stamp.node), up_to: stamp.time });
-        }
+        let holes = knowledge.latest().iter().map(|named| Hole {
+            node: named.node,
+            after: self.known.of(named.node),
+            up_to: named.time,
+        });
+        self.missing.extend(holes.filter(|hole| hole.after < hole.up_to));
+        self.known.add_all(knowledge);
+        self.known.add(*stamp);
+        self.fill(own);
     }
 
     /// Takes some stamps, and all below the floor, out of the missing ones.
@@ -233,12 +236,9 @@ impl Decisions {
         }
     }
 
-    /// Opens the decisions that only an undone or changed one has settled. It reads back until others settle all that this one knew.
-    fn withdraw<'a, Error>(
-        &mut self,
-        role: Role<'_>,
-        facts: impl Iterator<Item = Result<Cow<'a, Fact>, Error>>,
-    ) -> Result<(), Error> {
+    /// Opens the decisions that only an undone or changed one has settled. It reads back until it has accounted for all that this one knew,
+    /// which is usually at its predecessor.
+    fn withdraw<H: History>(&mut self, role: Role<'_>, merging: &Merging<'_, H>) -> Result<(), H::Error> {
         let (Role::Won(place, _) | Role::Unrecorded(place)) = role;
         if Some(place) < self.unrecorded {
             return Ok(());
@@ -246,12 +246,31 @@ impl Decisions {
         self.unrecorded.take_if(|unrecorded| *unrecorded == place);
         self.open.retain(|open| *open != place);
         let mut settled = Knowledge::default();
-        for fact in facts {
-            let fact = fact?;
-            self.offer_earlier(&fact, &mut settled);
-            let is_replaced = matches!(role, Role::Won(_, knowledge) if settled.includes(knowledge));
-            if is_replaced || Some(fact.place()) <= self.unrecorded {
-                break;
+        for open in self.open_after(place) {
+            if let Some(Role::Won(_, knowledge)) = merging.at(open)?.as_deref().and_then(Fact::role) {
+                settled.add_all(knowledge);
+            }
+        }
+        // What is settled, and the decisions that were read.
+        let mut accounted = settled.clone();
+        let mut earlier = merging.facts_before(Some(place));
+        while !matches!(role, Role::Won(_, knowledge) if accounted.includes(knowledge))
+            && let Some(fact) = earlier.next().transpose()?.filter(|fact| Some(fact.place()) > self.unrecorded)
+        {
+            match fact.role() {
+                Some(Role::Won(own, knowledge)) => {
+                    if !fact.acceptances.are_in(&settled) && !self.is_settled_after(place, &fact, merging)? {
+                        self.keep_open(own);
+                    }
+                    settled.add_all(knowledge);
+                    accounted.add_all(knowledge);
+                    // Its stamp also stands for the earlier ones of its node, all of which it knew unless there is a fork.
+                    if !self.has_fork {
+                        accounted.add(fact.first);
+                    }
+                }
+                Some(Role::Unrecorded(own)) => self.unrecorded = self.unrecorded.max(Some(own)),
+                None => {}
             }
         }
         Ok(())
@@ -269,24 +288,40 @@ impl Decisions {
                 return Ok(());
             }
         };
-        let mut is_settled = Some(place) < self.unrecorded;
         for open in std::mem::take(&mut self.open) {
-            let stays = if open > place {
-                is_settled = is_settled || (may_be_known && merging.at(open)?.is_some_and(|later| later.settles(fact)));
-                true
-            } else {
-                // The place has only the first of its stamps.
-                open != place
+            // A place has only the first of its decision's stamps.
+            let stays = open > place
+                || (open < place
                     && !knowledge.covers(open.stamp())
-                    && !merging.at(open)?.is_some_and(|earlier| fact.settles(&earlier))
-            };
+                    && !merging.at(open)?.is_some_and(|earlier| fact.settles(&earlier)));
             self.open.extend(stays.then_some(open));
         }
-        // An open decision usually knows all that the ones below it knew, but not if it knows only their retries.
-        if !(is_settled || (may_be_known && merging.is_settled()?)) {
+        if Some(place) > self.unrecorded && !(may_be_known && self.is_settled_after(place, fact, merging)?) {
             self.keep_open(place);
         }
         Ok(())
+    }
+
+    /// Whether a decision with an acceptance after a place settles a fact.
+    fn is_settled_after<H: History>(
+        &self,
+        place: Place,
+        fact: &Fact,
+        merging: &Merging<'_, H>,
+    ) -> Result<bool, H::Error> {
+        let Some(latest) = self.open.first().filter(|latest| **latest > place) else { return Ok(false) };
+        let open = self.open_after(place).filter_map(|open| merging.at(open).transpose());
+        // An open decision usually knows all that the ones below it knew, but not if it knows only their retries.
+        for later in open.chain(merging.others(Some(place), Some(*latest))) {
+            if later?.settles(fact) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    fn open_after(&self, place: Place) -> impl Iterator<Item = Place> {
+        self.open.iter().copied().take_while(move |open| *open > place)
     }
 
     fn keep_open(&mut self, place: Place) {
@@ -307,7 +342,8 @@ impl Decisions {
             return Ok(());
         };
         for rival in rivals {
-            let rival = at(rival)?.filter(|rival| rival.loses_to(&winner) && !self.is_in_doubt(rival, &winner, standing));
+            let rival =
+                at(rival)?.filter(|rival| rival.loses_to(&winner) && !self.is_in_doubt(rival, &winner, standing));
             self.lost.extend(rival.as_deref().map(LostDecision::of));
         }
         Ok(())
@@ -329,9 +365,11 @@ impl Decisions {
 
 impl<'a, H: History> Merging<'a, H> {
     /// The greatest place comes first.
-    fn facts(&self) -> impl Iterator<Item = Result<Cow<'a, Fact>, H::Error>> {
+    fn facts_before(&self, before: Option<Place>) -> impl Iterator<Item = Result<Cow<'a, Fact>, H::Error>> {
         let place = Some(self.fact.place());
-        self.others(place, None).chain(once(Ok(Cow::Borrowed(self.fact)))).chain(self.others(None, place))
+        let is_included = before.is_none() || place < before;
+        let own = is_included.then(|| self.others(place, before).chain(once(Ok(Cow::Borrowed(self.fact)))));
+        own.into_iter().flatten().chain(self.others(None, if is_included { place } else { before }))
     }
 
     fn at(&self, place: Place) -> Result<Option<Cow<'a, Fact>>, H::Error> {
@@ -342,16 +380,6 @@ impl<'a, H: History> Merging<'a, H> {
         Ok(found.filter(|fact| fact.place() == place))
     }
 
-    /// Whether any later fact settles the merged one.
-    fn is_settled(&self) -> Result<bool, H::Error> {
-        for later in self.others(Some(self.fact.place()), None) {
-            if later?.settles(self.fact) {
-                return Ok(true);
-            }
-        }
-        Ok(false)
-    }
-
     /// The stored facts between two places, without the one that is replaced.
     fn others(
         &self,
@@ -360,6 +388,8 @@ impl<'a, H: History> Merging<'a, H> {
     ) -> impl Iterator<Item = Result<Cow<'a, Fact>, H::Error>> {
         let replaced = self.known.map(Fact::place);
         let stored = self.history.between(after, before);
-        stored.filter(move |fact| !fact.as_ref().is_ok_and(|fact| Some(fact.place()) == replaced)).map(|fact| fact.map(Cow::Owned))
+        stored
+            .filter(move |fact| !fact.as_ref().is_ok_and(|fact| Some(fact.place()) == replaced))
+            .map(|fact| fact.map(Cow::Owned))
     }
 }

@@ -7,8 +7,8 @@ mod horizon;
 
 use plimsoll_domain::id::{ArtifactId, NodeId, Status, TenantId, TransitionId};
 use plimsoll_domain::projection::{
-    Body, Decisions, Fact, FactHash, FactKey, Fingerprint, Metadata, ProducedRef, Projection, RefDraft, RefKey, RefState,
-    RefsDigest, Registers, Resolution, Transition, Winner,
+    Body, Decisions, Fact, FactHash, FactKey, Fingerprint, Metadata, ProducedRef, Projection, RefDraft, RefKey,
+    RefState, RefsDigest, Registers, Resolution, Transition, Winner,
 };
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
 use serde::{Deserialize, Serialize};

@@ -210,7 +210,8 @@ impl World {
             let is_forgotten = self.was_rolled_back || stamp.time <= self.last_purge();
             Some(stamp) > deletion && !conflict.iter().all(knew) && !is_forgotten
         };
-        let retries = self.accepted.iter().filter(|(stamp, of)| id.is_some() && of.id.as_ref() == id && is_awaited(**stamp));
+        let retries =
+            self.accepted.iter().filter(|(stamp, of)| id.is_some() && of.id.as_ref() == id && is_awaited(**stamp));
         retries.map(|(stamp, _)| *stamp).chain(stamps_of(fact)).collect()
     }
 
@@ -230,11 +231,18 @@ impl World {
         if !first.projection.is_visible() && deletion.is_some_and(|deletion| deletion.time <= until) {
             return BTreeSet::new();
         }
-        assert!(others.iter().all(|other| other.projection.decisions.lost == first.projection.decisions.lost), "{done:?}");
+        assert!(
+            others.iter().all(|other| other.projection.decisions.lost == first.projection.decisions.lost),
+            "{done:?}"
+        );
         let was_purged = until > UnixNanos::default();
-        let is_beyond_purges = |place: &Place| !was_purged || (place.stamp().time > until && Some(place.stamp()) > deletion);
+        let is_beyond_purges =
+            |place: &Place| !was_purged || (place.stamp().time > until && Some(place.stamp()) > deletion);
         let expected = BTreeSet::from_iter(self.lost_at(first).into_iter().filter(is_beyond_purges));
-        assert!(self.was_rolled_back || expected.is_subset(&reported(first)), "a decision is lost in silence: {done:?}");
+        assert!(
+            self.was_rolled_back || expected.is_subset(&reported(first)),
+            "a decision is lost in silence: {done:?}"
+        );
         reported(first)
     }
 
@@ -253,7 +261,9 @@ impl World {
             Action::Fetch(1),
             Action::OldDisk(0),
         ];
-        for (node, action) in (0..NODES).flat_map(|node| actions.map(|action| (node, action))).filter(|_| steps_left > 0) {
+        for (node, action) in
+            (0..NODES).flat_map(|node| actions.map(|action| (node, action))).filter(|_| steps_left > 0)
+        {
             let mut world = self.clone();
             if world.act(node, action) {
                 let below = world.search(steps_left - 1);

@@ -40,12 +40,18 @@ fn a_node_with_an_old_disk_does_not_know_the_decision_that_it_has_forgotten() {
 }
 
 #[test]
+fn the_undo_of_a_settling_decision_reopens_the_conflict_with_a_forgotten_one() {
+    let forked = [(0, decide(0)), (0, decide(1)), (1, Action::Fetch(1)), (0, Action::RollBack(0)), (0, decide(2))];
+    let settled = [(1, Action::Fetch(1)), (1, decide(2)), (1, Action::Toggle(0))];
+    assert_eq!(lost_after(&[&forked[..], &settled].concat()), [Some("s-1".to_owned())]);
+}
+
+#[test]
 fn a_report_waits_for_the_retry_that_a_later_write_has_followed() {
     let retried = [(0, decide(0)), (1, Action::Retry(0, None)), (1, decide(1)), (1, decide(2))];
     let world = World::of(&[&retried[..], &[(0, Action::Receive(0, 0)), (0, Action::Receive(0, 1))]].concat());
     assert_eq!((world.nodes[0].projection.decisions.open.len(), reported(&world.nodes[0])), (2, BTreeSet::new()));
 }
-
 
 #[test]
 fn a_report_waits_for_the_first_acceptance_of_the_winner() {
@@ -92,13 +98,20 @@ fn a_deletion_that_comes_through_a_third_node_is_no_conflict() {
 /// syncany/syncany#515: a clock that was set back made conflicts with changes that were known.
 #[test]
 fn a_decision_that_gets_an_earlier_time_does_not_conflict_with_one_that_it_knew() {
-    assert_eq!(lost_after(&[(0, decide(0)), (1, Action::Fetch(1)), (1, decide(1)), (1, Action::Retry(0, Some(500)))]), []);
+    assert_eq!(
+        lost_after(&[(0, decide(0)), (1, Action::Fetch(1)), (1, decide(1)), (1, Action::Retry(0, Some(500)))]),
+        []
+    );
 }
 
 /// redgeoff/spiegel#46: several instances of one program kept conflicting with each other.
 #[test]
 fn a_shared_author_conflicts_with_itself_only_if_a_person_decides() {
-    let both = |first, second| lost_after(&[(0, Action::Post(first, 0, None)), (1, Action::Post(second, 1, None))]).len();
+    let both =
+        |first, second| lost_after(&[(0, Action::Post(first, 0, None)), (1, Action::Post(second, 1, None))]).len();
     assert_eq!(both(Writer::Tool, Writer::Tool), 0);
-    assert_eq!([both(Writer::Tool, Writer::Person), both(Writer::Person, Writer::Tool), both(Writer::Tool, Writer::OtherTool)], [1; 3]);
+    assert_eq!(
+        [both(Writer::Tool, Writer::Person), both(Writer::Person, Writer::Tool), both(Writer::Tool, Writer::OtherTool)],
+        [1; 3]
+    );
 }

@@ -33,7 +33,9 @@ struct Counting {
 impl Counting {
     fn receive(&mut self, fact: &Fact) {
         let state = (&mut RefRows::default(), &mut Mentions::default(), &mut None);
-        let Ok(_) = self.projection.merge(state, None, fact, &Counted(&self.facts, &self.reads));
+        let known = self.facts.iter().find(|other| other.first == fact.first);
+        let Ok(_) = self.projection.merge(state, known, fact, &Counted(&self.facts, &self.reads));
+        self.facts.retain(|other| other.first != fact.first);
         self.facts.insert(self.facts.partition_point(|other| other.place() < fact.place()), fact.clone());
     }
 
@@ -75,6 +77,34 @@ fn the_heal_of_a_long_partition_reads_a_few_facts_for_each_write_in_any_order_of
         }
         assert_eq!(healed.projection.decisions.lost, [LostDecision::of(&facts[998])]);
         assert!(healed.reads.get() < 6 * facts.len(), "{feeds:?}: {}", healed.reads.get());
+    }
+}
+
+#[test]
+fn an_undo_a_redo_and_a_replay_of_a_long_history_read_a_few_facts_for_each_write_in_either_direction() {
+    const WRITES: u64 = 500;
+    for is_reversed in [false, true] {
+        let mut node = Counting::default();
+        let mut facts = Vec::from_iter((0..WRITES).map(|at| node.accept(at, at % 2)));
+        let mut time = START + WRITES;
+        if is_reversed {
+            facts.reverse();
+        }
+        for repair in [Some(Repair::Undo), Some(Repair::Redo), None] {
+            node.reads.set(0);
+            for fact in &mut facts {
+                time += 1;
+                let stamp = Timestamp { time: UnixNanos::new(time), node: NodeId::new(0) };
+                let earlier = Some(UnixNanos::new(fact.first.time.get() - WRITES));
+                *fact = match &repair {
+                    Some(repair) => signed(fact, repair, stamp),
+                    None => Fact { occurred_at: earlier, last: stamp, ..fact.clone() },
+                };
+                node.receive(fact);
+            }
+            assert!(node.reads.get() < 12 * facts.len(), "{repair:?}, reversed {is_reversed}: {}", node.reads.get());
+            assert_eq!(node.projection, Projection::fold(node.facts.iter()).0);
+        }
     }
 }
 
