@@ -1,6 +1,6 @@
 //! Commands that people paste into a shell. A value is one word whatever it contains, and is never read as an option.
 
-use plimsoll_domain::shell::{shell_option, shell_word};
+use plimsoll_domain::shell::{shell_arguments, shell_option};
 
 pub(crate) struct Command(String);
 
@@ -19,9 +19,7 @@ impl Command {
 
     /// No option can follow them.
     pub(crate) fn arguments(self, values: &[&str]) -> Self {
-        let end_of_options = if values.iter().any(|value| value.starts_with('-')) { " --" } else { "" };
-        let words = Vec::from_iter(values.iter().map(|value| shell_word(value)));
-        Self(format!("{}{end_of_options} {}", self.0, words.join(" ")))
+        Self(format!("{} {}", self.0, shell_arguments(values)))
     }
 
     pub(crate) fn text(&self) -> &str {

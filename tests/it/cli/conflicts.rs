@@ -198,6 +198,9 @@ fn every_region_reports_the_reviewer_who_lost_until_a_printed_command_settles_it
             let text = team.words(AP, command);
             assert!(matches!(marked(&text)[..], [line] if line.contains("ann--approved")), "{text}");
         }
+        let history = team.words(AP, &["history", artifact]);
+        let latest = history.lines().next().unwrap();
+        assert!(latest.contains(status) && latest.ends_with("  (settles a conflict)"), "{history}");
         let explained = team.words(AP, &["artifacts", "explain", artifact]);
         assert!(explained.contains("  ann--approved  (settled)\n") && !explained.contains("run: "), "{explained}");
     }
@@ -254,6 +257,20 @@ fn a_deletion_is_reported_whether_it_loses_or_wins() {
     let listed = team.regions.run(&team.regions.urls[AP], &["list", "--all"]).lines();
     let statuses = Vec::from_iter(listed.iter().map(|item| [&item["artifact_id"], &item["status"]]));
     assert_eq!(statuses, [[set_again, "draft"], [undeleted, "approved"]]);
+}
+
+#[test]
+fn a_printed_command_brings_back_what_a_lost_deletion_hides() {
+    let team = Team::start();
+    team.begin_partition(&["spec"]);
+    team.words(EU, &["artifacts", "delete", "spec"]);
+    team.succeed(AP, "plimsoll set spec approved");
+    team.heal();
+    assert!(team.json(US, &["get", "spec"]).get("title").is_none());
+    let shown = team.words(US, &["get", "spec"]);
+    team.succeed(US, &format!("{} --yes", advised(&shown, "To bring back what the deletion hides")));
+    let whole = team.json(US, &["get", "spec"]);
+    assert!(whole["status"] == "approved" && whole["title"] == "Refunds" && whole.get("lost").is_none(), "{whole}");
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use plimsoll_client::wire::http::v1::{ArtifactConflicts, Conflict, LostDecision};
 use plimsoll_client::wire::problem::Kind;
 use plimsoll_client::{Client, Error, PageQuery};
+use plimsoll_domain::shell::shell_arguments;
 
 use super::retired::command_for;
 use super::staleness;
@@ -10,7 +11,7 @@ use crate::failure::Failure;
 use crate::options::PageArguments;
 use crate::printer::pagination::{Layout, print_pages};
 use crate::printer::table::to_the_second;
-use crate::printer::{Printer, shell_word};
+use crate::printer::{Printer, shell_option};
 
 /// Ends the line of a write that is a lost decision, or was one until it was settled.
 pub(super) const LOST_MARK: &str = "  (lost in a conflict)";
@@ -80,12 +81,17 @@ pub(super) fn settling_advice(artifact_id: &str, status: &str, lost: &[LostDecis
             lines.push(line);
         }
     }
+    if let Some(oldest) = lost.iter().rfind(|decision| decision.deleted) {
+        let selection = [shell_option("artifact", artifact_id), shell_option("since", &oldest.occurred_at)].join(" ");
+        lines.push(format!(
+            "To bring back what the deletion hides, run: plimsoll artifacts undo {selection} --deletions"
+        ));
+    }
     lines
 }
 
 fn set_command(artifact_id: &str, status: &str) -> String {
-    let end_of_options = if artifact_id.starts_with('-') || status.starts_with('-') { "-- " } else { "" };
-    format!("plimsoll set {end_of_options}{} {}", shell_word(artifact_id), shell_word(status))
+    format!("plimsoll set {}", shell_arguments(&[artifact_id, status]))
 }
 
 #[cfg(test)]
@@ -113,6 +119,8 @@ mod tests {
                 "To keep the status, run: plimsoll set 'my spec' 'in review'",
                 "To bring back the lost status, run: plimsoll set -- 'my spec' -1",
                 "To delete it after all, run: plimsoll artifacts delete 'my spec'",
+                "To bring back what the deletion hides, run: plimsoll artifacts undo --artifact 'my spec' \
+                 --since 2026-12-24T18:30:00.000000000+00:00 --deletions",
             ]
         );
     }

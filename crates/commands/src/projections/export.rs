@@ -44,7 +44,8 @@ pub(crate) fn export(arguments: &ExportArguments, printer: &mut Printer) -> Resu
              status, and reports no conflict. To settle them first, see `plimsoll artifacts list --conflicted`."
         ));
     }
-    let answer = json!({"transitions": transitions, "conflicted": conflicted, "files": files, "retired_files": retired});
+    let answer =
+        json!({"transitions": transitions, "conflicted": conflicted, "files": files, "retired_files": retired});
     printer.answer(&answer, || {
         let listed = |file: &PathBuf| format!("  {}", file.display());
         let mut lines = vec![format!("exported {transitions} transitions")];

@@ -113,8 +113,8 @@ async fn print_changes(
     }
 }
 
-/// Each line with the id of its transition. An undone transition takes no part in what the others have changed. An amended one and a lost
-/// decision have a line even if they change nothing.
+/// Each line with the id of its transition. An undone transition takes no part in what the others have changed. An amended one, a lost
+/// decision and the one that settles it have a line even if they change nothing.
 fn lines<'a>(entries: &'a [HistoryEntry], older: &'a [HistoryEntry]) -> Vec<(&'a str, String)> {
     let is_live = |entry: &&HistoryEntry| entry.amendments.undone.is_none();
     let mut found = changes(entries.iter().filter(is_live), older.iter().filter(is_live));
@@ -122,17 +122,17 @@ fn lines<'a>(entries: &'a [HistoryEntry], older: &'a [HistoryEntry]) -> Vec<(&'a
     let mut notes = BTreeMap::new();
     for entry in entries {
         let is_amended = entry.amendments.undone.is_some() || !entry.amendments.erased.is_empty();
-        if (is_amended || entry.lost) && !shown.contains(entry.transition_id.as_str()) {
+        let is_in_conflict = entry.lost || entry.settles;
+        if (is_amended || is_in_conflict) && !shown.contains(entry.transition_id.as_str()) {
             found.push(Change::from(entry));
         }
-        if entry.lost
-            && let Some(change) = found.iter_mut().find(|change| change.id == entry.transition_id)
-        {
+        if is_in_conflict && let Some(change) = found.iter_mut().find(|change| change.id == entry.transition_id) {
             // It may have repeated the status before it.
             change.status = Some(&entry.status);
         }
-        let mark = if entry.lost { LOST_MARK } else { "" };
-        notes.insert(entry.transition_id.as_str(), mark.to_owned() + &amendment_notes(&entry.amendments));
+        let marks = [(entry.settles, "  (settles a conflict)"), (entry.lost, LOST_MARK)];
+        let marks: String = marks.into_iter().filter_map(|(applies, mark)| applies.then_some(mark)).collect();
+        notes.insert(entry.transition_id.as_str(), marks + &amendment_notes(&entry.amendments));
     }
     found.sort_by_key(|change| Reverse(change.happened_at));
     found.iter().map(|change| (change.id, line(change) + &late_note(change) + &notes[change.id])).collect()

@@ -42,7 +42,7 @@ pub(crate) async fn page(context: &Context) -> Read<Page> {
     Ok(Page::new("Conflicts", main))
 }
 
-/// The rows for the first page. Lost decisions come first, and stay however old they are.
+/// The rows for the first page. Lost decisions come first. Unless their artifact is deleted, they stay however old they are.
 pub(super) async fn needing_attention(context: &Context) -> Read<Vec<Markup>> {
     let recent = Url::new("/conflicts").with("since", context.before(ATTENTION_AGE_MS_MAX));
     let ConflictList { mut items, next } = read(&context.api, &recent, None, ATTENTION_ROWS).await?;

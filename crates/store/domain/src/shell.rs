@@ -13,8 +13,13 @@ pub fn shell_option(name: &str, value: &str) -> String {
 
 /// The last argument of a command, which is never read as an option.
 pub fn shell_argument(value: &str) -> String {
-    let end_of_options = if value.starts_with('-') { "-- " } else { "" };
-    format!("{end_of_options}{}", shell_word(value))
+    shell_arguments(&[value])
+}
+
+/// The same for several arguments.
+pub fn shell_arguments(values: &[&str]) -> String {
+    let end_of_options = if values.iter().any(|value| value.starts_with('-')) { "-- " } else { "" };
+    format!("{end_of_options}{}", Vec::from_iter(values.iter().map(|value| shell_word(value))).join(" "))
 }
 
 #[cfg(test)]

@@ -125,6 +125,7 @@ fn entry(Past { fact, status, repeats, is_lost }: &Past, caller: &Caller) -> Opt
         author,
         callback,
         lost: *is_lost,
+        settles: fact.first_acceptance().is_some_and(|acceptance| !acceptance.settles.is_empty()),
         amendments: amendments(fact, repeats, caller),
     })
 }

@@ -241,6 +241,9 @@ pub struct HistoryEntry {
     /// Present, and `true`, if it is a lost decision, or was one until the conflict was settled.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lost: bool,
+    /// Present, and `true`, if its node reported a conflict that it has settled.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub settles: bool,
     /// What was done to it later.
     #[serde(flatten)]
     pub amendments: Amendments,
