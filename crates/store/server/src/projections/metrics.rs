@@ -130,7 +130,7 @@ fn render_store(projections: &Projections, text: &mut String) {
     gauge(text, "plimsoll_write_queue_requests", "Writes that wait for the disk.").value(projections.queue_length());
 
     let conflicts = projections.conflict_counts();
-    let help = "Conflicting writes of several nodes, by the rule that decided which one was kept.";
+    let help = "Refs that two nodes resolved differently (rule 3), and transition ids that they used twice (rule 6).";
     counter(text, "plimsoll_conflicts_total", help).by("rule", [(3, conflicts.disputes()), (6, conflicts.reuses())]);
     let help = "Transitions of deleted artifacts that were purged.";
     counter(text, "plimsoll_forgotten_facts_total", help).value(projections.purged_transitions());

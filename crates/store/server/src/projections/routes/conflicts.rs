@@ -72,7 +72,7 @@ pub(super) async fn get_conflicts(
 
 parameters! {
     pub(super) struct Recent in Query {
-        /// Only artifacts that have got a conflict since this time.
+        /// Only artifacts with a conflict whose later write was accepted since this time. That can be long before this node had both.
         #[param(value_type = Option<String>, format = DateTime)]
         since: Option<UnixNanos> = time,
     }
@@ -161,7 +161,8 @@ impl Listing<'_> {
             *newest = stamp.max(*newest);
             *most_needed = needed.max(*most_needed);
         }
-        by_artifact.retain(|artifact, (newest, _)| Some(newest.time) >= self.since && readable.covers(artifact.as_str()));
+        by_artifact
+            .retain(|artifact, (newest, _)| Some(newest.time) >= self.since && readable.covers(artifact.as_str()));
         let ranked = |(artifact, (newest, needed))| (Rank { newest_conflict: Reverse(newest), artifact }, needed);
         let mut candidates = Vec::from_iter(by_artifact.into_iter().map(ranked));
         candidates.retain(|(rank, _)| Some(rank) > self.after.as_ref());
@@ -196,7 +197,10 @@ impl Rank {
 
     fn parse(text: &str) -> Option<Self> {
         let (stamp, artifact) = text.split_once(' ')?;
-        Some(Self { newest_conflict: Reverse(Timestamp::parse(stamp).ok()?), artifact: ArtifactId::parse(artifact).ok()? })
+        Some(Self {
+            newest_conflict: Reverse(Timestamp::parse(stamp).ok()?),
+            artifact: ArtifactId::parse(artifact).ok()?,
+        })
     }
 }
 
