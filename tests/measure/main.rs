@@ -92,7 +92,11 @@ const MEASURES: [Measure; 38] = [
     ("joining", "a new node with a million facts to fetch, and idle nodes that have them", joining::measure),
     ("fleet", "sixty nodes in twenty regions: forming, idling, restarts and replacements under load", fleet::sixty),
     ("fleet-100", "the same with a hundred nodes", fleet::hundred),
-    ("turns", "the hundredth and the thousandth write of an artifact that sixty nodes write in turn", fleet::turns::measure),
+    (
+        "turns",
+        "the hundredth and the thousandth write of an artifact that sixty nodes write in turn",
+        fleet::turns::measure,
+    ),
     ("purging", "purging what was retired, in a store of a million facts", purging::measure),
     ("commands", "writes of the ledger beside etcd's, reads, and a leader that is killed", ledger::commands),
     ("events", "a ledger of a million events", ledger::events),

@@ -48,7 +48,10 @@ fn golden_records_hashes_and_versions_with_acceptances() {
         let bytes = v1::encode_fact(&tenant, &stored.fact);
         expect_record(name, &stored, &bytes, |bytes| v1::decode_fact(bytes).unwrap());
         assert_eq!((bytes[1], v1::decode_fact_stamps(&bytes).unwrap()), (8, (stored.fact.first, stored.fact.last)));
-        assert!((0..bytes.len()).all(|end| v1::decode_fact(&bytes[..end]).is_err()), "{name} is read although it is cut");
+        assert!(
+            (0..bytes.len()).all(|end| v1::decode_fact(&bytes[..end]).is_err()),
+            "{name} is read although it is cut"
+        );
     }
     let facts = facts().map(|(_, fact)| fact);
     for (name, count, lost, missing) in [("head", 1, 0, 0), ("head-with-lost", 4, 2, 0), ("head-with-hole", 5, 0, 1)] {
@@ -56,7 +59,9 @@ fn golden_records_hashes_and_versions_with_acceptances() {
         assert_eq!((projection.decisions.lost.len(), projection.decisions.missing.len()), (lost, missing), "{name}");
         lines.push(format!("{}\n", projection.token(facts[0].artifact()).unwrap()));
         if let Some(conflict) = StoredConflict::of(&projection) {
-            expect_record("conflict", &conflict, &v8::encode_conflict(conflict), |bytes| v8::decode_conflict(bytes).unwrap());
+            expect_record("conflict", &conflict, &v8::encode_conflict(conflict), |bytes| {
+                v8::decode_conflict(bytes).unwrap()
+            });
         }
         let head = v2::StoredHead { projection, sequence: 3, ..v2::StoredHead::default() };
         expect_record(name, &head, &v2::encode_head(&head), |bytes| v2::decode_head(bytes).unwrap());

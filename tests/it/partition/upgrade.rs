@@ -96,7 +96,9 @@ fn replacing_the_program_keeps_repeats_deletions_and_repairs() {
 
     let before = agreed_list(&cluster);
     replace(3, binary());
-    until("all have the new format", || cluster.numbers().all(|number| oldest_release(number) == env!("CARGO_PKG_VERSION")));
+    until("all have the new format", || {
+        cluster.numbers().all(|number| oldest_release(number) == env!("CARGO_PKG_VERSION"))
+    });
     assert_eq!(agreed_list(&cluster), before);
     write_round(&cluster, 3, steps.len() + 1);
     for round in 0..=steps.len() + 1 {

@@ -23,7 +23,8 @@ pub(crate) fn measure(table: &mut Table) -> Result<(), String> {
     fleet.start_all()?;
     call_init(&fleet)?;
     fleet.until_all_current();
-    let [_, early, _, late] = [0..EARLY.start, EARLY, EARLY.end..LATE.start, LATE].map(|writes| cost_of(&fleet, writes));
+    let [_, early, _, late] =
+        [0..EARLY.start, EARLY, EARLY.end..LATE.start, LATE].map(|writes| cost_of(&fleet, writes));
     for (at, what) in ["stored bytes for a write", "ms of all nodes for a write"].into_iter().enumerate() {
         table.row(&format!("{what}: early, late"), [early[at], late[at]].map(digits).join(", "));
         table.at_most(&format!("{what}: the ratio"), RATIO_MAX, late[at] / early[at], "");

@@ -71,7 +71,8 @@ impl Times {
     pub(super) fn pass_fact(&mut self, fact: &mut Fact) {
         let previous = fact.provenance.as_mut().and_then(|provenance| provenance.previous_tombstone.as_mut());
         let stamps = [&mut fact.first, &mut fact.last].into_iter().chain(previous).chain(fact.amendments.stamps_mut());
-        for time in stamps.map(|stamp| &mut stamp.time).chain(&mut fact.occurred_at).chain(fact.acceptances.times_mut()) {
+        for time in stamps.map(|stamp| &mut stamp.time).chain(&mut fact.occurred_at).chain(fact.acceptances.times_mut())
+        {
             *time = self.pass(*time);
         }
     }

@@ -127,10 +127,7 @@ impl Projections {
                 break;
             }
             let is_named = fact.acceptances.iter().filter(|acceptance| named.remove(&acceptance.stamp)).count() > 0;
-            if is_named
-                && Loss::of(&fact, decisions) == Loss::Unknown
-                && self.was_lost(tenant, &head, &fact).await?
-            {
+            if is_named && Loss::of(&fact, decisions) == Loss::Unknown && self.was_lost(tenant, &head, &fact).await? {
                 settled.push(LostDecision::of(&fact));
             }
             if let Some(acceptance) = fact.first_acceptance().filter(|_| !is_hidden) {

@@ -10,7 +10,8 @@ use byteview::ByteView;
 use plimsoll_domain::id::{ArtifactId, Author, NodeId, TenantId, TransitionId};
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::projection::{
-    Expectation, Fingerprint, LostDecision, Metadata, ProducedRef, RefKey, RefState, RefsDigest, Submission, Token, Winner,
+    Expectation, Fingerprint, LostDecision, Metadata, ProducedRef, RefKey, RefState, RefsDigest, Submission, Token,
+    Winner,
 };
 use plimsoll_domain::timestamp::UnixNanos;
 use plimsoll_wire::record::v1::{self, StoredFact, StoredIdentity, StoredUsage, StoredWatermark};

@@ -33,8 +33,8 @@ use plimsoll_domain::coverage::{self, Mark};
 use plimsoll_domain::id::{ArtifactId, Author, NodeId, TenantId};
 use plimsoll_domain::planted::{self, Bug};
 use plimsoll_domain::projection::{
-    Acceptance, Body, Effect, Expectation, Fact, FactHash, FactKey, Fingerprint, History as _, IdScope, Merge, Projection,
-    Provenance, PurgeCheck, RefRows, Refusal, Repeats, Signature, Submission, Token, Transition, Verdict,
+    Acceptance, Body, Effect, Expectation, Fact, FactHash, FactKey, Fingerprint, History as _, IdScope, Merge,
+    Projection, Provenance, PurgeCheck, RefRows, Refusal, Repeats, Signature, Submission, Token, Transition, Verdict,
     judge,
 };
 use plimsoll_domain::timestamp::{Timestamp, UnixNanos};
@@ -525,10 +525,12 @@ impl Writer {
         let by_person = submission.is_of_person();
         let Submission { transition, occurred_at, .. } = submission;
         let provenance = Some(Provenance { author: author.clone(), previous_tombstone: None });
-        let mut fact = Fact { occurred_at, provenance, id_scope, ..Fact::new(Body::Transition(transition), self.stamp()) };
+        let mut fact =
+            Fact { occurred_at, provenance, id_scope, ..Fact::new(Body::Transition(transition), self.stamp()) };
         if verdict == Verdict::Accept {
             let acceptance = self.acceptance_of(&fact, &head.projection);
-            fact.acceptances = acceptance.map(|acceptance| Acceptance { by_person, ..acceptance }).into_iter().collect();
+            fact.acceptances =
+                acceptance.map(|acceptance| Acceptance { by_person, ..acceptance }).into_iter().collect();
         }
         let accepted = self.admit(tenant, &fact, known, head, rows)?;
         Ok(Accepted { repeated: verdict == Verdict::Backdate, ..accepted })
@@ -719,7 +721,8 @@ impl Writer {
     /// offered again. A new incarnation starts at 0.
     fn note_watermark(&mut self, peer: NodeId, after: u64, reached: StoredWatermark) -> Result<(), ReadError> {
         let key = layout::watermark(peer);
-        let stored = self.group.staging.get(Table::Meta, &key)?.map(|value| v1::decode_watermark(&value)).transpose()?;
+        let stored =
+            self.group.staging.get(Table::Meta, &key)?.map(|value| v1::decode_watermark(&value)).transpose()?;
         let before = match stored {
             Some(stored) if stored.incarnation == reached.incarnation => stored.sequence,
             _ => 0,

@@ -59,7 +59,8 @@ impl<'w> UpgradeStep<'w> {
     /// The keys of the heads for this step, and of at least one more if there is any.
     fn keys_from(&self, from: &[u8]) -> Result<BTreeSet<Vec<u8>>, ReadError> {
         let group = &self.writer.group;
-        let mut keys: BTreeSet<Vec<u8>> = group.staging.head_keys(from).take(HEADS_MAX + 1).collect::<Result<_, _>>()?;
+        let mut keys: BTreeSet<Vec<u8>> =
+            group.staging.head_keys(from).take(HEADS_MAX + 1).collect::<Result<_, _>>()?;
         keys.extend(group.changed.keys().map(|key| key.to_vec()).filter(|key| key.as_slice() >= from));
         Ok(keys)
     }
@@ -87,7 +88,12 @@ impl<'w> UpgradeStep<'w> {
         Ok(has_changed)
     }
 
-    fn correct_age(&mut self, tenant: &TenantId, artifact: &ArtifactId, mut head: StoredHead) -> Result<bool, ReadError> {
+    fn correct_age(
+        &mut self,
+        tenant: &TenantId,
+        artifact: &ArtifactId,
+        mut head: StoredHead,
+    ) -> Result<bool, ReadError> {
         let writer = &mut *self.writer;
         let Some(old) = head.projection.winner.clone() else { return Ok(false) };
         let old_token = token_of(&head.projection, artifact);
