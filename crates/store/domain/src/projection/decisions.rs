@@ -11,13 +11,14 @@
 //! while stamps are [missing](Hole) that the lost decision or the winner did not know.
 
 use std::borrow::Cow;
+use std::cmp::Ordering;
 use std::convert::Infallible;
 use std::iter::once;
 
 use smallvec::SmallVec;
 
 use super::acceptance::Acceptance;
-use super::fact::Fact;
+use super::fact::{Fact, Role};
 use super::history::History;
 use super::knowledge::Knowledge;
 use super::metadata::Tag;
@@ -50,6 +51,8 @@ pub struct Decisions {
     pub has_settled_conflicts: bool,
     /// Whether a node has accepted a decision without knowing one of its own, as after a start from an old disk.
     pub has_fork: bool,
+    /// Whether two nodes have accepted one decision.
+    pub has_retries: bool,
     /// Whether a purge has removed facts since the last merge. The next one then reads all that are left.
     pub is_outdated: bool,
 }
@@ -69,15 +72,6 @@ pub struct LostDecision {
     /// `None` for a deletion.
     pub transition: Option<(TransitionId, Status)>,
     pub author: Option<Author>,
-}
-
-/// How a decision that is not undone takes part in the rule. A late post takes no part.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Role<'a> {
-    /// It has won at its node.
-    Won(Place, &'a Knowledge),
-    /// It has no acceptance.
-    Unrecorded(Place),
 }
 
 /// The result of last-writer-wins.
@@ -112,6 +106,11 @@ impl LostDecision {
 impl Decisions {
     pub fn lost(&self) -> &[LostDecision] {
         &self.lost
+    }
+
+    /// The lost decisions that readers get.
+    pub fn listed(&self) -> Vec<LostDecision> {
+        self.lost.iter().take(LOST_LISTED_MAX).cloned().collect()
     }
 
     pub const fn has_settled_conflicts(&self) -> bool {
@@ -160,6 +159,7 @@ impl Decisions {
             if self.known.is_empty() {
                 self.unrecorded = before;
             }
+            self.has_retries |= fact.acceptances.iter().len() > 1;
             let may_be_known = fact.acceptances.are_in(&self.known);
             let is_stored =
                 |new: &&Acceptance| known.is_some_and(|known| known.acceptances.iter().any(|old| old == *new));
@@ -180,6 +180,7 @@ impl Decisions {
         for fact in facts {
             let fact = fact?;
             fact.acceptances.iter().for_each(|acceptance| decisions.receive(acceptance));
+            decisions.has_retries |= fact.acceptances.iter().len() > 1;
             match fact.role() {
                 Some(Role::Won(place, knowledge)) if Some(place) > decisions.unrecorded => {
                     decisions.open.extend((!fact.acceptances.are_in(&settled)).then_some(place));
@@ -289,11 +290,14 @@ impl Decisions {
             }
         };
         for open in std::mem::take(&mut self.open) {
-            // A place has only the first of its decision's stamps.
-            let stays = open > place
-                || (open < place
-                    && !knowledge.covers(open.stamp())
-                    && !merging.at(open)?.is_some_and(|earlier| fact.settles(&earlier)));
+            // A place has only the first of its decision's stamps. No decision knows one that was first accepted after it.
+            let stays = match open.cmp(&place) {
+                Ordering::Greater => true,
+                Ordering::Equal => false,
+                Ordering::Less if knowledge.covers(open.stamp()) => false,
+                Ordering::Less if open.stamp() > fact.first => true,
+                Ordering::Less => !merging.at(open)?.is_some_and(|earlier| fact.settles(&earlier)),
+            };
             self.open.extend(stays.then_some(open));
         }
         if Some(place) > self.unrecorded && !(may_be_known && self.is_settled_after(place, fact, merging)?) {
@@ -311,8 +315,10 @@ impl Decisions {
     ) -> Result<bool, H::Error> {
         let Some(latest) = self.open.first().filter(|latest| **latest > place) else { return Ok(false) };
         let open = self.open_after(place).filter_map(|open| merging.at(open).transpose());
-        // An open decision usually knows all that the ones below it knew, but not if it knows only their retries.
-        for later in open.chain(merging.others(Some(place), Some(*latest))) {
+        // An open decision knows all that the ones which it settles knew, unless it knows only their retries or the other side of a fork.
+        let may_know_less = self.has_retries || self.has_fork || !self.missing.is_empty();
+        let others = may_know_less.then(|| merging.others(Some(place), Some(*latest)));
+        for later in open.chain(others.into_iter().flatten()) {
             if later?.settles(fact) {
                 return Ok(true);
             }
@@ -337,14 +343,27 @@ impl Decisions {
         at: impl Fn(Place) -> Result<Option<Cow<'a, Fact>>, Error>,
     ) -> Result<(), Error> {
         self.lost.clear();
-        let rivals = Vec::from_iter(self.open.iter().copied().filter(|open| Some(*open) != standing.winner));
-        let Some(winner) = standing.winner.filter(|_| !rivals.is_empty()).map(&at).transpose()?.flatten() else {
+        let Some(winning) = standing.winner.filter(|winning| self.open.iter().any(|open| open != winning)) else {
             return Ok(());
         };
-        for rival in rivals {
-            let rival =
-                at(rival)?.filter(|rival| rival.loses_to(&winner) && !self.is_in_doubt(rival, &winner, standing));
-            self.lost.extend(rival.as_deref().map(LostDecision::of));
+        // From each of these stamps on, the decisions of its node knew the winner. A replay that reverses a history leaves many such open.
+        let mut informed = vec![winning.stamp()];
+        let mut winner = None;
+        for open in &self.open {
+            let is_informed = |since: &Timestamp| since.node == open.stamp().node && *since < open.stamp();
+            if *open == winning || (!self.has_fork && informed.iter().any(is_informed)) {
+                continue;
+            }
+            if winner.is_none() {
+                winner = at(winning)?;
+            }
+            let Some((rival, winner)) = at(*open)?.zip(winner.as_ref()) else { continue };
+            if rival.knows(winner) {
+                informed.retain(|since| since.node != rival.first.node);
+                informed.push(rival.first);
+            } else if rival.loses_to(winner) && !self.is_in_doubt(&rival, winner, standing) {
+                self.lost.push(LostDecision::of(&rival));
+            }
         }
         Ok(())
     }

@@ -2,7 +2,7 @@
 
 use super::acceptance::{Acceptance, Acceptances};
 use super::amendments::{Amendments, Signature};
-use super::decisions::Role;
+use super::knowledge::Knowledge;
 use super::place::Place;
 use super::produced_refs::RefKey;
 use super::repeats::Repeats;
@@ -65,6 +65,15 @@ pub struct Provenance {
     /// For a tombstone, the artifact's tombstone before it. Only the latest tombstone is stored, so nothing else tells which of the hidden
     /// transitions this retirement has hidden.
     pub previous_tombstone: Option<Timestamp>,
+}
+
+/// How a decision that is not undone takes part in rule 8. A late post takes no part.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Role<'a> {
+    /// It has won at its node.
+    Won(Place, &'a Knowledge),
+    /// It has no acceptance.
+    Unrecorded(Place),
 }
 
 /// Two facts of one transition id, as one.
@@ -190,11 +199,15 @@ impl Fact {
         earlier.acceptances.iter().any(|acceptance| named.contains(&acceptance.stamp))
     }
 
-    /// Whether this open decision conflicts with the one that wins: rule 8.
+    pub(super) fn knows(&self, other: &Self) -> bool {
+        self.first_acceptance().is_some_and(|own| other.acceptances.are_in(&own.knowledge))
+    }
+
+    /// Whether this open decision conflicts with a winner that it did not know: rule 8.
     pub(super) fn loses_to(&self, winner: &Self) -> bool {
         let Some((own, theirs)) = self.first_acceptance().zip(winner.first_acceptance()) else { return false };
         let is_one_tool = self.author() == winner.author() && !own.by_person && !theirs.by_person;
-        self.posted_status() != winner.posted_status() && !winner.acceptances.are_in(&own.knowledge) && !is_one_tool
+        self.posted_status() != winner.posted_status() && !is_one_tool
     }
 
     /// The same fact with more amendments, and without the fields that they erase.

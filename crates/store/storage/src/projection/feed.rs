@@ -21,7 +21,7 @@ use crate::projection::cursor_cache::{CursorEntry, Presence};
 use crate::projection::position::Position;
 use crate::projection::projections::Projections;
 use crate::projection::summary::PAGE_ATTRIBUTE_BYTES_MAX;
-use crate::projection::{layout, lost, packed_facts};
+use crate::projection::{layout, packed_facts};
 
 /// The most facts one page looks at.
 const FEED_FACTS_MAX: usize = 1_000;
@@ -161,7 +161,7 @@ impl Projections {
                 as_of: head.sequence.max(durable),
                 token: self.token_for_readers(tenant, artifact, &head)?,
                 metadata: if is_visible { head.projection.metadata() } else { Metadata::default() },
-                lost: if is_visible { lost::listed(&head.projection) } else { Vec::new() },
+                lost: if is_visible { head.projection.decisions.listed() } else { Vec::new() },
                 winner: head.projection.winner,
             });
             if bytes > PAGE_ATTRIBUTE_BYTES_MAX {

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use plimsoll_domain::id::{ArtifactId, TenantId};
 use plimsoll_domain::prefixes::Prefixes;
-use plimsoll_domain::projection::{Decisions, Fact, LOST_LISTED_MAX, LostDecision, Projection};
+use plimsoll_domain::projection::{Decisions, Fact, LOST_LISTED_MAX, LostDecision};
 use plimsoll_domain::timestamp::Timestamp;
 use plimsoll_wire::record::RecordError;
 use plimsoll_wire::record::v2::StoredHead;
@@ -59,18 +59,13 @@ impl Loss {
     }
 }
 
-/// The lost decisions that readers get.
-pub(super) fn listed(projection: &Projection) -> Vec<LostDecision> {
-    projection.decisions.lost().iter().take(LOST_LISTED_MAX).cloned().collect()
-}
-
 impl Projections {
     /// The lost decisions of an artifact. A deleted artifact has them until its purge is due.
     pub async fn lost(&self, tenant: &TenantId, artifact: &ArtifactId) -> Result<Lost, ReadError> {
         let head = self.head(tenant, artifact)?.unwrap_or_default();
         self.wait_durable(head.sequence).await?;
         let is_reported = StoredConflict::of(&head.projection).is_some_and(|conflict| self.is_reported(conflict));
-        let decisions = if is_reported { listed(&head.projection) } else { Vec::new() };
+        let decisions = if is_reported { head.projection.decisions.listed() } else { Vec::new() };
         Ok(Lost { decisions, is_deleted: !head.projection.is_visible() })
     }
 

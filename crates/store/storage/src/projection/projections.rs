@@ -33,7 +33,7 @@ use crate::projection::recoveries::ReadStart;
 use crate::projection::repair_notes::RunningRepairs;
 use crate::projection::runs::Runs;
 use crate::projection::shared::{Progress, Shared};
-use crate::projection::{layout, lost, packed_facts};
+use crate::projection::{layout, packed_facts};
 
 /// How often a read retries when a write came between its parts. Batches are atomic, so a second mismatch at the same sequence is
 /// damage.
@@ -343,7 +343,7 @@ impl Projections {
             self.wait_durable(head.sequence).await?;
             let token = head.projection.token(artifact);
             let metadata = head.projection.registers.visible_with(&refs);
-            let lost = lost::listed(&head.projection);
+            let lost = head.projection.decisions.listed();
             return Ok(head.projection.winner.zip(token).map(|(winner, token)| Whole {
                 winner,
                 metadata,

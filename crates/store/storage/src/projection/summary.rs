@@ -3,8 +3,6 @@
 use plimsoll_domain::id::ArtifactId;
 use plimsoll_domain::projection::{LostDecision, Metadata, Projection, Token, Winner};
 
-use crate::projection::lost;
-
 /// A page of a list or of the feed ends early when its artifacts have this many bytes of attributes.
 pub(super) const PAGE_ATTRIBUTE_BYTES_MAX: usize = 512 << 10;
 
@@ -26,7 +24,7 @@ impl Summary {
     pub(super) fn of(artifact: ArtifactId, projection: Projection) -> Option<Self> {
         let token = projection.token(&artifact)?;
         let metadata = projection.metadata();
-        let lost = lost::listed(&projection);
+        let lost = projection.decisions.listed();
         Some(Self { artifact, winner: projection.winner?, metadata, lost, token })
     }
 }

@@ -244,17 +244,16 @@ fn a_directory_that_cannot_be_made_is_a_clear_error() {
     assert!(error.to_string().contains("file"), "{error}");
 }
 
-/// In the previous format, a retirement takes the older tombstone out of the log. Until it is durable a crash may bring that one back, so no page
-/// may say that there was nothing at its place.
+/// An earlier time moves a transition to the end of the log. Until that is durable a crash may bring it back, so no page may say that there
+/// was nothing at its place.
 #[tokio::test]
 async fn a_feed_page_waits_until_the_removal_of_a_fact_is_durable() {
     let (engine, gate) = gated();
-    crate::format::prepare_for_writes(&*engine, StoredIdentity { node: NodeId::new(7), incarnation: 9 }).unwrap();
     let store = Fixture::on(Arc::clone(&engine) as Arc<dyn Engine>);
-    let retire = || store.projections.retire(&store.tenant, artifact("spec"), Expectation::Any, author());
-    store.accept(draft("spec", "t-1", "draft")).await;
-    retire().await.unwrap();
-    store.accept(draft("spec", "t-2", "draft")).await;
+    for id in ["t-1", "t-2", "t-3"] {
+        store.accept(draft("spec", id, "draft")).await;
+    }
+    let replay = Draft { occurred_at: Some("2020-01-01T00:00:00Z".into()), ..draft("spec", "t-2", "draft") };
     let start = Position { sequence: 0, ..store.projections.position() };
     gate.close();
     let reading = async {
@@ -266,9 +265,9 @@ async fn a_feed_page_waits_until_the_removal_of_a_fact_is_durable() {
         gate.open();
         assert!(early.is_none(), "{early:?}");
     };
-    let all = async { tokio::join!(retire(), reading) };
-    let (retired, ()) = tokio::time::timeout(Duration::from_secs(60), all).await.expect("the gate was opened");
-    assert!(retired.is_ok());
+    let all = async { tokio::join!(store.post(replay), reading) };
+    let (replayed, ()) = tokio::time::timeout(Duration::from_secs(60), all).await.expect("the gate was opened");
+    assert!(replayed.is_ok());
     let page = store.facts(start).await.unwrap();
     assert_eq!(page.facts.iter().map(|(sequence, _)| *sequence).collect::<Vec<_>>(), [1, 3, 4]);
     assert_eq!(page.up_to, 4);

@@ -209,12 +209,13 @@ async fn a_version_1_artifact_stays_readable_and_writable() {
     crate::format::prepare_for_writes(&engine, StoredIdentity { node: NodeId::new(7), incarnation: 9 }).unwrap();
     let store = Fixture::on(Arc::new(engine.clone()));
     store.accept(draft("a-0", "hidden", "x")).await;
-    store.projections.retire(&store.tenant, artifact("a-0"), Expectation::Any, author()).await.unwrap();
+    upgrade::bury(&store, "a-0").await;
     for at in 0..3 {
         store.accept(with_refs(draft("a-0", &format!("t-{at}"), "x"), vec![pending(&at.to_string())])).await;
     }
-    store.close();
+    upgrade::close_as_format(store, &engine, crate::format::OLDEST);
     as_of_version_1(&engine, &TenantId::parse("acme").unwrap(), &artifact("a-0"));
+    crate::format::prepare_for_writes(&engine, StoredIdentity { node: NodeId::new(7), incarnation: 9 }).unwrap();
     let store = Fixture::on(Arc::new(engine.clone()));
     store.projections.allow_upgrade_if(|| true);
     assert!(store.projections.upgrade().await.unwrap());

@@ -26,7 +26,7 @@ fn previous(engine: &Memory) -> (Fixture, Arc<AtomicBool>) {
 }
 
 /// Closes a store, and leaves its rows as they were before format 9: each transition begins the age anew, and quotas count all facts.
-fn close_as_format(store: Fixture, engine: &Memory, old: u64) {
+pub(super) fn close_as_format(store: Fixture, engine: &Memory, old: u64) {
     let mut batch = Batch::default();
     batch.remove(Table::Meta, layout::uncounted(&store.tenant));
     store.close();
@@ -42,7 +42,7 @@ fn close_as_format(store: Fixture, engine: &Memory, old: u64) {
 }
 
 /// Deletes an artifact as releases before 0.2.0 did.
-async fn bury(store: &Fixture, name: &str) {
+pub(super) async fn bury(store: &Fixture, name: &str) {
     store.pass(1);
     let head = store.projections.head(&store.tenant, &artifact(name)).unwrap().unwrap();
     let provenance = Some(Provenance { author: author(), previous_tombstone: head.projection.tombstone });

@@ -175,6 +175,7 @@ struct HeadV8<'a> {
 struct DetailsV8<'a> {
     has_settled_conflicts: bool,
     has_fork: bool,
+    has_retries: bool,
     is_outdated: bool,
     /// The last stamp of each hole, and the time after which it begins.
     missing: Vec<(StampV8, u64)>,
@@ -195,14 +196,24 @@ struct LostV8<'a> {
 
 impl<'a> DetailsV8<'a> {
     fn of(projection: &'a Projection, base: Base) -> Option<Self> {
-        let Decisions { known: _, missing, open, unrecorded, lost, has_settled_conflicts, has_fork, is_outdated } =
-            &projection.decisions;
+        let Decisions {
+            known: _,
+            missing,
+            open,
+            unrecorded,
+            lost,
+            has_settled_conflicts,
+            has_fork,
+            has_retries,
+            is_outdated,
+        } = &projection.decisions;
         let is_usual = open.as_slice() == projection.winning_place().as_slice()
             && missing.is_empty()
             && unrecorded.is_none()
             && lost.is_empty()
             && !has_settled_conflicts
             && !has_fork
+            && !has_retries
             && !is_outdated;
         let write_hole = |hole: &Hole| (base.write(Timestamp { time: hole.up_to, node: hole.node }), hole.after.get());
         let write_lost = |lost: &'a LostDecision| LostV8 {
@@ -213,6 +224,7 @@ impl<'a> DetailsV8<'a> {
         (!is_usual).then(|| Self {
             has_settled_conflicts: *has_settled_conflicts,
             has_fork: *has_fork,
+            has_retries: *has_retries,
             is_outdated: *is_outdated,
             missing: missing.iter().map(write_hole).collect(),
             open: open.iter().map(|place| base.write_place(*place)).collect(),
@@ -235,6 +247,7 @@ impl<'a> DetailsV8<'a> {
             lost: self.lost.into_iter().map(|lost| lost.read(base)).collect::<Result<_, _>>()?,
             has_settled_conflicts: self.has_settled_conflicts,
             has_fork: self.has_fork,
+            has_retries: self.has_retries,
             is_outdated: self.is_outdated,
         })
     }
