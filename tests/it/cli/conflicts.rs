@@ -4,6 +4,7 @@ mod jobs;
 mod tools;
 
 use std::fs;
+use std::os::unix::fs::symlink;
 use std::process::Command;
 use std::time::Duration;
 
@@ -27,7 +28,11 @@ struct Team {
 
 impl Team {
     fn start() -> Self {
-        Self { regions: Regions::start(), folder: tempfile::tempdir().unwrap() }
+        let folder = tempfile::tempdir().unwrap();
+        // The program's own folder must not be searched: `cargo verify` keeps a test suite named `git` there.
+        fs::create_dir(folder.path().join("bin")).unwrap();
+        symlink(binary(), folder.path().join("bin/plimsoll")).unwrap();
+        Self { regions: Regions::start(), folder }
     }
 
     fn order(&self, order: &str) {
@@ -39,7 +44,7 @@ impl Team {
     }
 
     fn shell(&self, region: usize, line: &str) -> Command {
-        let path = format!("{}:{}", binary().parent().unwrap().display(), std::env::var("PATH").unwrap());
+        let path = format!("{}:{}", self.folder.path().join("bin").display(), std::env::var("PATH").unwrap());
         let mut shell = Command::new("sh");
         shell.args(["-c", line]).current_dir(&self.folder).env("PATH", path);
         shell.env("PLIMSOLL_URL", &self.regions.urls[region]).env("PLIMSOLL_TOKEN", DEV_TOKEN);
